@@ -65,12 +65,12 @@ func (o *outcome) measureIdleTasks(ctx context.Context, m *machine, d *testbed.M
 		return err
 	}
 	o.note("private memory per task: %s in helper processes and %s in the daemon", quantity(private, "MB"), quantity((after-before)/float64(count), "MB"))
-	for _, command := range []string{"tasks", "usage"} {
-		took, err := timed(ctx, m.muster, command, "--api", d.API())
+	for _, command := range []string{"list", "usage"} {
+		took, err := timed(ctx, m.muster, "task", command, "--api", d.API())
 		if err != nil {
 			return err
 		}
-		o.note("`muster %s` takes %s", command, quantity(ms(took), "ms"))
+		o.note("`muster task %s` takes %s", command, quantity(ms(took), "ms"))
 	}
 	return nil
 }

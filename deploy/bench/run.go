@@ -163,7 +163,7 @@ func commandLine(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withCluster(ctx, m, 1, func(c *testbed.Cluster) error {
 		var nothing []float64
 		for i := range warm + runs {
-			read, err := timed(ctx, m.muster, "nodes", "--api", c.Machines[0].API())
+			read, err := timed(ctx, m.muster, "node", "list", "--api", c.Machines[0].API())
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,7 @@ func releaseToSite(ctx context.Context, m *machine) (o outcome, err error) {
 			return err
 		}
 		began, before := time.Now(), s.link.BytesTransferred()
-		if _, err := s.leader.Run(ctx, "upgrade", file, "--no-wait", "--api", s.leader.API()); err != nil {
+		if _, err := s.leader.Run(ctx, "upgrade", file, "--wait=false", "--api", s.leader.API()); err != nil {
 			return err
 		}
 		var status release.Status

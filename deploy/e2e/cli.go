@@ -82,7 +82,7 @@ func (d *Node) AwaitText(want string, args ...string) {
 // Exec runs `muster task exec` and returns its output and exit code.
 func (d *Node) Exec(stdin string, args ...string) (stdout, stderr string, code int) {
 	d.T.Helper()
-	c := exec.Command(Binary, append([]string{"exec", "--api", d.API()}, args...)...)
+	c := exec.Command(Binary, append([]string{"task", "exec", "--api", d.API()}, args...)...)
 	var out, err bytes.Buffer
 	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(stdin), &out, &err
 	begun := time.AfterFunc(Timeout, func() { _ = c.Process.Kill() })

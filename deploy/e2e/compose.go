@@ -122,7 +122,7 @@ func (p ComposeProject) Reject(services, want string) {
 // Expect runs a script in a service's container, and checks its output.
 func (p ComposeProject) Expect(service, script, want string) {
 	p.T.Helper()
-	got := strings.Join(strings.Fields(string(CLI(p.T, "exec", "shop/"+service, "--", "sh", "-c", script))), " ")
+	got := strings.Join(strings.Fields(string(CLI(p.T, "task", "exec", "shop/"+service, "--", "sh", "-c", script))), " ")
 	if got != want {
 		p.T.Fatalf("%s: %s: got %q, want %q", service, script, got, want)
 	}

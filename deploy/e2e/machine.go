@@ -228,7 +228,7 @@ func (h *Machine) Members(args ...string) testbed.Members {
 }
 
 func (h *Machine) tryMembers(args ...string) (m testbed.Members, _ error) {
-	out, err := h.TryCLI(append([]string{"nodes", "-o", "json"}, args...)...)
+	out, err := h.TryCLI(append([]string{"status", "-o", "json"}, args...)...)
 	if err == nil {
 		err = json.Unmarshal(out, &m)
 	}
@@ -256,7 +256,7 @@ func (h *Machine) AwaitMembers(names []string, args ...string) {
 func (h *Machine) checkMembers(names []string, args ...string) error {
 	m, err := h.tryMembers(args...)
 	if err != nil {
-		return fmt.Errorf("muster nodes: %w", err)
+		return fmt.Errorf("muster status: %w", err)
 	}
 	var errs []error
 	var alive []string

@@ -112,6 +112,6 @@ type QuorumReport struct {
 // Quorum returns the output of `muster cluster quorum`.
 func (d *Node) Quorum() (q QuorumReport) {
 	d.T.Helper()
-	ParseJSON(d.T, d.CLI("quorum", "-o", "json", "--api", d.API()), &q)
+	ParseJSON(d.T, d.CLI("cluster", "quorum", "-o", "json", "--api", d.API()), &q)
 	return q
 }

@@ -26,6 +26,18 @@ type ServiceVolume struct {
 	Ports                   []int
 }
 
+// OnlyCopy returns the ID of the only copy in a state, given the output of `muster service volumes -o json`.
+func OnlyCopy(t *testing.T, list []byte, state string) string {
+	t.Helper()
+	var volumes []ServiceVolume
+	ParseJSON(t, list, &volumes)
+	volumes = slices.DeleteFunc(volumes, func(v ServiceVolume) bool { return v.State != state })
+	if len(volumes) != 1 {
+		t.Fatalf("got %d copies in the state %q, want 1: %s", len(volumes), state, list)
+	}
+	return volumes[0].InstanceID
+}
+
 // Service queries the node for a service. It returns the zero value while the cluster has no leader.
 func (d *Node) Service(id string) Service {
 	var answer struct{ App Service }

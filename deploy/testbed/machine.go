@@ -138,7 +138,7 @@ func (m *Machine) Purge() error {
 	if m.Process == nil {
 		return nil
 	}
-	args := []string{"purge"}
+	args := []string{"node", "purge"}
 	if !m.ownFiles {
 		args = append(args, "--dir", m.Dir)
 	}

@@ -118,7 +118,7 @@ func (c cluster) applyExample(name, group string, edits e2e.Edits) {
 	c.muster("group", "set", group, "--pools", "all")
 	c.muster("export", "--example", name, "--group", group, dir)
 	edits.Apply(c.b, dir)
-	c.muster("apply", "--detach", dir)
+	c.muster("apply", "--wait=false", dir)
 }
 
 // startKafka starts one broker, because the servers' partition has one machine. Its client is not a task.

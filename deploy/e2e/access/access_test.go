@@ -33,7 +33,7 @@ func TestUsersSecureARunningCluster(t *testing.T) {
 	f := e2e.Subscribe(t, leader, client.JSON, nil)
 	f.TakeOffer(leader.IP)
 	root.MustFail("would lock out these frameworks", "user", "add", "ann", "--role", "admin")
-	root.Must("frameworks", "teardown", f.ID())
+	root.Must("framework", "rm", f.ID())
 	admin := worker.As(root.Must("user", "add", "ann", "--role", "admin"))
 	admin.AwaitStatus(http.StatusOK)
 	e2e.Caller{Node: worker}.AwaitStatus(http.StatusUnauthorized)
@@ -47,7 +47,7 @@ func TestUsersSecureARunningCluster(t *testing.T) {
 	if _, err := shop.Deploy(service("/shop/web", "nobody")); err != nil {
 		t.Fatal(err)
 	}
-	for _, args := range [][]string{{"service", "list"}, {"service", "show", "/shop/web"}, {"tasks"}} {
+	for _, args := range [][]string{{"service", "list"}, {"service", "show", "/shop/web"}, {"task", "list"}} {
 		if out := shop.Must(args...); !strings.Contains(out, "shop") || strings.Contains(out, "bank") {
 			t.Errorf("%v as the deployer of /shop:\n%s", args, out)
 		}
@@ -67,15 +67,15 @@ func TestUsersSecureARunningCluster(t *testing.T) {
 	for _, u := range []e2e.Caller{root, shop, viewer} {
 		e2e.Await(t, "the service's output", func() bool { return strings.Contains(u.Must("service", "logs", "/shop/web"), "hello") })
 	}
-	if got := shop.Must("exec", web, "--", "id", "-un") + root.Must("exec", db, "--", "id", "-un"); got != "nobodyroot" {
+	if got := shop.Must("task", "exec", web, "--", "id", "-un") + root.Must("task", "exec", db, "--", "id", "-un"); got != "nobodyroot" {
 		t.Errorf("exec on another node ran as %q", got)
 	}
-	shop.MustFail(db, "exec", db, "--", "id")
+	shop.MustFail(db, "task", "exec", db, "--", "id")
 	shop.MustFail("limited to group /shop", "service", "logs", "/bank/db")
-	viewer.MustFail("not authorized", "exec", web, "--", "id")
+	viewer.MustFail("not authorized", "task", "exec", web, "--", "id")
 	viewer.MustFail("not authorized", "service", "scale", "/shop/web", "2")
-	viewer.MustFail("not authorized", "drain", worker.Name)
-	root.Must("reserve", worker.Name, "reports", "cpus:0.1")
+	viewer.MustFail("not authorized", "node", "drain", worker.Name)
+	root.Must("role", "reserve", worker.Name, "reports", "cpus:0.1")
 
 	// A framework uses a token as its password. Revocation closes its stream, on another node.
 	token := root.Must("user", "add", "spark", "--role", "deployer")
@@ -91,7 +91,7 @@ func TestUsersSecureARunningCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer events.Body.Close()
-	root.Must("user", "token", "revoke", token)
+	root.Must("user", "token", "rm", token)
 	if text, _ := io.ReadAll(events.Body); ctx.Err() != nil || !bytes.Contains(text, []byte("SUBSCRIBED")) {
 		t.Errorf("the stream was not closed after SUBSCRIBED: %v, %s", ctx.Err(), text)
 	}
@@ -101,8 +101,8 @@ func TestUsersSecureARunningCluster(t *testing.T) {
 		User, From, Node, Action, Target string
 		Status                           int
 	}
-	e2e.ParseJSON(t, []byte(admin.Must("audit", "-o", "json")), &records)
-	t.Log("\n" + admin.Must("audit"))
+	e2e.ParseJSON(t, []byte(admin.Must("cluster", "audit", "-o", "json")), &records)
+	t.Log("\n" + admin.Must("cluster", "audit"))
 	var lines []string
 	for _, r := range records {
 		lines = append(lines, fmt.Sprint(r.User, " ", r.Node, " ", r.Status, " ", r.Action, " ", r.Target))

@@ -25,7 +25,7 @@ type authority struct {
 
 func caOf(d *e2e.Node) (a authority) {
 	d.T.Helper()
-	e2e.ParseJSON(d.T, d.CLI("ca", "show", "--api", d.API(), "-o", "json"), &a)
+	e2e.ParseJSON(d.T, d.CLI("cluster", "ca", "show", "--api", d.API(), "-o", "json"), &a)
 	return a
 }
 
@@ -37,7 +37,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	c := e2e.StartCluster(t, 4)
 	leader := c.AwaitLeader()
 	saved := filepath.Join(t.TempDir(), "registry")
-	leader.CLI("snapshot", "save", saved, "--api", leader.API())
+	leader.CLI("cluster", "snapshot", "save", saved, "--api", leader.API())
 	old := leader.NewJoinToken("--uses", "0", "--ttl", "0")
 	f := e2e.Subscribe(t, leader, client.Protobuf, nil)
 	f.LaunchOne("stays", "sleep 1000")
@@ -63,9 +63,9 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		}
 		return false
 	})
-	leader.CLI("ca", "rotate", "--overlap", "1h", "--api", c.OtherNode(leader).API())
+	leader.CLI("cluster", "ca", "rotate", "--overlap", "1h", "--api", c.OtherNode(leader).API())
 	leader.Kill() // the rotation may be at any step when the leader dies
-	for _, args := range []string{"ca rotate", "ca rotate --overlap -1s"} {
+	for _, args := range []string{"cluster ca rotate", "cluster ca rotate --overlap -1s"} {
 		if _, err := e2e.TryCLI(append(strings.Fields(args), "--api", c.OtherNode(leader).API())...); err == nil {
 			t.Errorf("muster %s succeeded during a CA rotation, want an error", args)
 		}
@@ -88,7 +88,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		}
 		return true
 	})
-	next.CLI("ca", "retire", "--api", away.API())
+	next.CLI("cluster", "ca", "retire", "--api", away.API())
 	e2e.Await(t, "the old CA to be retired", func() bool { a := caOf(next); return a.Number == 1 && a.Rotation == nil })
 	c.AwaitLeader()
 	if s := f.Status("stays").GetState(); s != mesos.TaskState_TASK_RUNNING {
@@ -103,10 +103,10 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	for _, d := range c.Nodes {
 		d.Kill()
 	}
-	if _, err := e2e.TryCLI("snapshot", "restore", saved, "--dir", next.Dir, "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), "before a CA rotation") {
+	if _, err := e2e.TryCLI("cluster", "snapshot", "restore", saved, "--dir", next.Dir, "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), "before a CA rotation") {
 		t.Errorf("restoring a snapshot from before the rotation: got %v, want a rotation error", err)
 	}
-	next.CLI("recover", "--dir", next.Dir, "--confirm", "muster")
+	next.CLI("cluster", "recover", "--dir", next.Dir, "--confirm", "muster")
 	for _, d := range c.Nodes {
 		d.MustStart()
 	}

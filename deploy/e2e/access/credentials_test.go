@@ -42,8 +42,8 @@ func TestCredentialsAreRequired_Long(t *testing.T) {
 		t.Errorf("run: %q", out)
 	}
 	t.Setenv("MUSTER_SECRET", "wrong")
-	if _, err := e2e.TryCLI("nodes", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "401") {
-		t.Errorf("muster nodes with a wrong secret: got %v, want 401", err)
+	if _, err := e2e.TryCLI("node", "list", "-o", "wide", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "401") {
+		t.Errorf("muster node list with a wrong secret: got %v, want 401", err)
 	}
 	// This comes last, because so many wrong secrets lock the principal out for a minute.
 	for _, url := range []string{d.API() + "/state", d.API() + "/api/v1/scheduler", d.API() + "/muster/v1/nodes", d.API() + "/files/read", d.API() + "/metrics", d.AgentAPI() + "/state", d.AgentAPI() + "/api/v1"} {
@@ -103,11 +103,11 @@ func TestACLsRestrictPrincipals(t *testing.T) {
 	id := f.Session.FrameworkID().GetValue()
 	as("bob", "b")
 	run("not authorized to use role 'web'", "web", "nobody")
-	try("not authorized to tear down frameworks of principal 'ann'", "frameworks", "teardown", id, "--api", d.API())
+	try("not authorized to tear down frameworks of principal 'ann'", "framework", "rm", id, "--api", d.API())
 	try("not authorized to manage the cluster", "token", "list", "--api", d.API())
 	as("ann", "a")
 	try("", "token", "list", "--api", d.API())
-	try("", "frameworks", "teardown", id, "--api", d.API())
+	try("", "framework", "rm", id, "--api", d.API())
 	keep := func(principal, secret string) {
 		t.Helper()
 		own, err := client.New(client.Config{Address: d.API(), Principal: principal, Secret: secret})

@@ -46,7 +46,7 @@ func TestAdminOpensAndClosesAPIsFromALaptop_Long(t *testing.T) {
 		t.Helper()
 		e2e.NoError(t, testbed.Await(t.Context(), fmt.Sprintf("the API of %s to be open: %v", m.Name, open), func() bool {
 			_, remoteErr := through(m, "node list")
-			_, localErr := m.TryAsRoot("whoami")
+			_, localErr := m.TryAsRoot("user", "whoami")
 			return (remoteErr == nil) == open && localErr == nil
 		}))
 	}
@@ -67,7 +67,7 @@ func TestAdminOpensAndClosesAPIsFromALaptop_Long(t *testing.T) {
 	e2e.AwaitLeader(t, all[:3])
 	expect(first, "node settings set open --node shop api=0.0.0.0:5050", "set or locked on the node: api")
 
-	expect(first, "node set second --demote", "second")
+	expect(first, "node demote second", "second")
 	awaitAPI(second, false)
 
 	expect(first, "node settings set closed --node first api=127.0.0.1:5050", "locked out")

@@ -66,7 +66,7 @@ func TestGroupOwnsWhatItsDeployersCreate(t *testing.T) {
 	state := client.Variable{Name: "id", Version: "1", Value: []byte(id.GetValue())}
 	e2e.NoError(t, ann.api.StoreVariable(t.Context(), "/etl", state, ""))
 	var silence struct{ ID string }
-	added := ann.Must("cluster", "silence", "--for", "1h", "--framework", id.GetValue(), "-o", "json")
+	added := ann.Must("cluster", "silence", "add", "--for", "1h", "--framework", id.GetValue(), "-o", "json")
 	e2e.ParseJSON(t, []byte(added), &silence)
 	if out := admin.Must("user", "rm", "ann"); !strings.Contains(out, "silence rm "+silence.ID) {
 		t.Errorf("the removal does not list the silence: %s", out)
@@ -74,13 +74,13 @@ func TestGroupOwnsWhatItsDeployersCreate(t *testing.T) {
 	bob.await("Framework etl is disconnected", "status", "-o", "json")
 	bob.await(silence.ID, "status", "-o", "json")
 	bob.await("shop_web", "task", "usage")
-	bob.await("web.shop.muster", "network", "--services", "--node", voter.Name)
+	bob.await("web.shop.muster", "network", "services", "--node", voter.Name)
 
 	namesake := addMember(admin, voter, "ann", "/bank")
 	namesake.expectNothingOf("etl", "status", "-o", "json")
 	namesake.expectNothingOf("shop", "task", "usage")
-	namesake.expectNothingOf("shop", "network", "--services")
-	namesake.MustFail("no silence", "cluster", "silence", "--remove", silence.ID)
+	namesake.expectNothingOf("shop", "network", "services")
+	namesake.MustFail("no silence", "cluster", "silence", "rm", silence.ID)
 	if event, _ := namesake.subscribe(id); event.GetSubscribed() != nil { // the rejection may be an error or an event
 		t.Error("a user of another group has taken over the framework")
 	}
@@ -92,7 +92,7 @@ func TestGroupOwnsWhatItsDeployersCreate(t *testing.T) {
 	if event, err := bob.subscribe(id); event.GetSubscribed() == nil {
 		t.Errorf("the teammate cannot take over: %v, %v", event, err)
 	}
-	bob.Must("cluster", "silence", "--remove", silence.ID)
+	bob.Must("cluster", "silence", "rm", silence.ID)
 
 	ci := addMember(admin, voter, "ci", "/")
 	e2e.NoError(t, ci.api.StoreVariable(t.Context(), "/etl", state, ""))

@@ -162,7 +162,7 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 	first := d.Service("shop/web").Tasks[0].ID
 	s.setPassword("no service restarts", "one")
 	s.setPassword("would restart: /shop/web", "two", "--dry-run")
-	s.must("secrets.pw.resolvedVersion: 1 => 2", "service", "plan", webFile, "--secret", "/shop/pw")
+	s.must("secrets.pw.resolvedVersion: 1 => 2", "service", "run", "--dry-run", webFile, "--secret", "/shop/pw")
 	if now := d.Service("shop/web"); len(now.Deployments) > 0 || now.Tasks[0].ID != first {
 		t.Errorf("the service changed: %+v", now)
 	}
@@ -220,7 +220,7 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 	}
 
 	snapshot := filepath.Join(t.TempDir(), "backup")
-	s.must("muster secret key export", "snapshot", "save", snapshot)
+	s.must("muster secret key export", "cluster", "snapshot", "save", snapshot)
 	s.must("/shop/web, job shop.report", "secret", "list")
 	wantNoPlaintextIn(t, snapshot, recordings)
 	for _, n := range c.Nodes {
@@ -233,9 +233,9 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 		}
 	}
 
-	s.must("", "service", "stop", "/shop/web")
-	s.must("", "service", "stop", "/shop/pod")
-	s.must("", "job", "remove", "shop.report")
+	s.must("", "service", "rm", "/shop/web")
+	s.must("", "service", "rm", "/shop/pod")
+	s.must("", "job", "rm", "shop.report")
 	s.must("removed", "secret", "rm", "/shop/pw", "/shop/registry")
 	for _, n := range c.Nodes {
 		e2e.Await(t, n.Name+" to delete its copies", func() bool { return len(storedSecrets(n.Dir)) == 0 })
@@ -273,7 +273,7 @@ func TestSecretsSurviveRebootAndRestore_Long(t *testing.T) {
 	backups := t.TempDir()
 	snapshot, key := filepath.Join(backups, "snapshot"), filepath.Join(backups, "key")
 	s.must("", "secret", "key", "export", key)
-	s.must("", "snapshot", "save", snapshot)
+	s.must("", "cluster", "snapshot", "save", snapshot)
 	c.Cloud.Node.Kill()
 	till.Node.Kill()
 	e2e.NoError(t, till.PowerOff())
@@ -284,7 +284,7 @@ func TestSecretsSurviveRebootAndRestore_Long(t *testing.T) {
 
 	spare := e2e.NewMachine(t, filepath.Dir(c.Cloud.Node.Dir), "spare", "198.18.0.9")
 	spare.PartitionFrom(netip.MustParseAddr("198.18.0.1"))
-	if out := spare.AsRoot("snapshot", "restore", snapshot, "--confirm", "muster"); !bytes.Contains(out, []byte("secret key import")) {
+	if out := spare.AsRoot("cluster", "snapshot", "restore", snapshot, "--confirm", "muster"); !bytes.Contains(out, []byte("secret key import")) {
 		t.Errorf("the output does not mention the key: %s", out)
 	}
 	spare.Node.Token = c.Cloud.Node.Token

@@ -107,14 +107,14 @@ func TestSingleSignOn_Long(t *testing.T) {
 
 	e2e.NoError(t, idp.Server.Close())
 	job.expect("run -- true", "FINISHED", nil)
-	person.expect("whoami", ssoUser, nil)
+	person.expect("user whoami", ssoUser, nil)
 	if out := admin("user sso list") + admin("user list"); !strings.Contains(out, "groups=design") ||
 		!strings.Contains(out, ssoUser) {
 		t.Errorf("want the rule and its user in:\n%s", out)
 	}
 	admin("user rm ci+shop")
 	admin("user sso rule rm corp shop")
-	person.expect("whoami", "revoked", nil)
+	person.expect("user whoami", "revoked", nil)
 	admin("user sso rm corp")
 	person.expect(person.login+"corp", "does not exist", nil)
 }

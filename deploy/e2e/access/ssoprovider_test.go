@@ -54,9 +54,9 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 	admin := func(line string) string { return node.AsAdmin(strings.Fields(line)...) }
 	secret := filepath.Join(t.TempDir(), "secret")
 	e2e.NoError(t, os.WriteFile(secret, []byte("secret"), 0o600))
-	admin("user sso corp --issuer " + issuer + " --client-id muster --scopes groups --client-secret-file " + secret)
-	admin("user sso corp shop --claim groups=shop --role deployer --group /shop")
-	admin("user sso corp bank --claim groups=bank --role deployer --group /bank")
+	admin("user sso set corp --issuer " + issuer + " --client-id muster --scopes groups --client-secret-file " + secret)
+	admin("user sso rule set corp shop --claim groups=shop --role deployer --group /shop")
+	admin("user sso rule set corp bank --claim groups=bank --role deployer --group /bank")
 	setGroups("shop bank")
 
 	b := e2e.OpenBrowser(t, 1280, 800)
@@ -80,8 +80,8 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 	const inBank = "corp+ann@example.com+rule=bank (deployer in group /bank)"
 	cli.expect(login+" --group /shop --name shop", "Logged in as corp+ann@example.com (deployer in group /shop)", visit)
 	cli.expect(login+" --group /bank --name bank", inBank, visit)
-	cli.expect("whoami --context shop", "deployer in group /shop", nil)
-	cli.expect("whoami --context bank", inBank, nil)
+	cli.expect("user whoami --context shop", "deployer in group /shop", nil)
+	cli.expect("user whoami --context bank", inBank, nil)
 	e2e.NoError(t, b.Open(ui))
 	e2e.NoError(t, b.WaitForText("deployer in /shop")) // the browser's token is still valid too
 	if list := admin("user token list corp+ann@example.com"); strings.Count(list, "corp+ann@example.com") != 4 {
@@ -93,14 +93,14 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 	awaitRevocation := func(whoami string) {
 		e2e.Await(t, "the revocation", func() bool { return strings.Contains(cli.output(whoami, nil), "revoked") })
 	}
-	awaitRevocation("whoami --context shop")
-	cli.expect("whoami --context bank", inBank, nil)
+	awaitRevocation("user whoami --context shop")
+	cli.expect("user whoami --context bank", inBank, nil)
 
 	setGroups("alumni")
 	e2e.NoError(t, b.Open(ui))
 	clickAndAwait(t, b, "Continue with corp", `"groups" is "alumni"`)
-	awaitRevocation("whoami")
-	awaitRevocation("whoami --context bank")
+	awaitRevocation("user whoami")
+	awaitRevocation("user whoami --context bank")
 	node.AwaitText("rule=shop no longer matches", "cluster", "audit", "--user", "corp+ann@example.com")
 
 	setGroups("bank")
@@ -108,6 +108,6 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 	e2e.NoError(t, b.Open(ui))
 	clickAndAwait(t, b, "Continue with corp", "deployer in /bank")
 	admin("user rm corp+ann@example.com")
-	awaitRevocation("whoami")
+	awaitRevocation("user whoami")
 	e2e.NoError(t, b.WaitForText("Continue with corp"))
 }

@@ -84,8 +84,8 @@ func TestSingleSignOnRecipesWorkAsWritten(t *testing.T) {
 		})
 	}
 
-	out, err := runScript(t, `muster user sso g --issuer https://accounts.google.com --client-id ID
-		muster user sso g all --claim 'email=*@example.com' --role viewer`, asAdmin...)
+	out, err := runScript(t, `muster user sso set g --issuer https://accounts.google.com --client-id ID
+		muster user sso rule set g all --claim 'email=*@example.com' --role viewer`, asAdmin...)
 	if err == nil || !strings.Contains(out, "add --claim hd=DOMAIN") {
 		t.Errorf("got %v, want a new cluster to reject a rule without hd", err)
 	}

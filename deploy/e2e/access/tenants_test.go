@@ -86,7 +86,7 @@ func (m teamMember) create(id, fields, refusal string) {
 		`"cmd":"echo hello $KEY >$MESOS_SANDBOX/file; echo ready; trap exit TERM; sleep 999 & wait",`+fields+`}`), &merged)
 	text, err := json.Marshal(merged)
 	e2e.NoError(m.t, err)
-	m.submit(string(text), refusal, "service", "run", "--detach")
+	m.submit(string(text), refusal, "service", "run", "--wait=false")
 }
 
 func (m teamMember) createJob(id, fields, refusal string) {
@@ -138,9 +138,9 @@ func checkTenantEntry(t *testing.T, admin, ann teamMember) {
 	ann.create("/shop/till", `"instances":0,"pools":["shops"]`, "pools: shops")
 	admin.must("group", "set", "/shop", "--pools", "default,shops")
 	ann.create("/shop/till", `"instances":0,"pools":["shops"]`, "")
-	ann.mustFail("the host network", "exec", "shop/old", "--", "sh", "-c", ":")
+	ann.mustFail("the host network", "task", "exec", "shop/old", "--", "sh", "-c", ":")
 	admin.must("group", "set", "/shop", "--allow", "host-network")
-	ann.must("exec", "shop/old", "--", "sh", "-c", ":")
+	ann.must("task", "exec", "shop/old", "--", "sh", "-c", ":")
 	ann.readSandbox("/shop/old", "file", 200, "hello")
 	admin.must("group", "set", "/shop", "--allow", "")
 
@@ -151,7 +151,7 @@ func checkTenantEntry(t *testing.T, admin, ann teamMember) {
 	admin.create("/shop/signer", `"secrets":{"k":{"source":"/corp-key"}},"configs":{"c":{"source":"/shop/script"}},`+
 		`"env":{"KEY":{"secret":"k"},"SCRIPT":{"config":"c"}}`, "")
 	ann.awaitOutput("ready", "service", "logs", "/shop/signer")
-	ann.mustFail("/corp-key", "exec", "shop/signer", "--", "sh", "-c", "echo $KEY")
+	ann.mustFail("/corp-key", "task", "exec", "shop/signer", "--", "sh", "-c", "echo $KEY")
 	ann.readSandbox("/shop/signer", "file", 403, "/corp-key")
 	e2e.NoError(t, os.WriteFile(file, []byte("second"), 0o600))
 	ann.mustFail("ask an admin", "config", "set", "/shop/script", "--from-file", file)
@@ -200,7 +200,7 @@ func checkTenantQuota(admin, ann teamMember) {
 	ann.createJob("shop.a", "", "shop-a.metronome.mesos")
 	ann.create("/shop/more", `"instances":1`, "")
 	ann.submit(`{"id":"/shop/pod","containers":[{"name":"a","resources":{"cpus":0.5,"mem":32},"image":{"id":"box"}}]}`,
-		"", "service", "run", "--detach")
+		"", "service", "run", "--wait=false")
 	ann.createJob("shop.job", "", "")
 	ann.must("job", "start", "shop.job")
 	ann.awaitOutput(reason, "service", "show", "/shop/more")
@@ -239,7 +239,7 @@ func TestGroupPolicyAppliesOnEveryNodeOfSecuredCluster(t *testing.T) {
 	worker.As(admin.UserToken).Must("group", "set", "/shop", "--allow", "no-image,host-network")
 	_, err := ann.Deploy(service)
 	e2e.NoError(t, err)
-	ann.Must("exec", "shop/web", "--", "true")
+	ann.Must("task", "exec", "shop/web", "--", "true")
 	e2e.Await(t, "the worker to store the settings for offline use", func() bool {
 		stored, err := os.ReadFile(filepath.Join(worker.Dir, "cluster-network", "map.json"))
 		return err == nil && strings.Contains(string(stored), "no-image")
@@ -258,7 +258,7 @@ func TestGroupPolicyAppliesOnEveryNodeOfSecuredCluster(t *testing.T) {
 	e2e.NoError(t, err)
 	for _, ann.Node = range c.Nodes {
 		ann.AwaitStatus(http.StatusOK)
-		ann.MustFail("the host network", "exec", "shop/web", "--", "true")
+		ann.MustFail("the host network", "task", "exec", "shop/web", "--", "true")
 		ann.MustFail("ask an admin", "image", "push", archive, "--name", "shop/agent:1")
 		ann.MustFail("ask an admin", "image", "rm", "shop/agent:1")
 	}

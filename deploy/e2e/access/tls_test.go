@@ -26,7 +26,7 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 	all := e2e.StartUnsecuredMachines(t, []string{"--api", "0.0.0.0:5050", "--secrets", secrets, "--tls-only", "--tls-names", "mesos.example.org"}, "koeln", "bonn")
 	for _, m := range all { // one node issues its own certificate, and the other gets one from the leader
 		e2e.Await(t, "the certificate of "+m.Name, func() bool {
-			text := m.RunWithInput("", "ca", "export")
+			text := m.RunWithInput("", "cluster", "ca", "export")
 			if !strings.HasPrefix(text, "-----BEGIN CERTIFICATE-----") {
 				return false
 			}
@@ -38,13 +38,13 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 	}
 	for i, from := range all {
 		to := all[(i+1)%len(all)].Address + ":5050"
-		if got := from.RunWithInput("", "nodes", "--api", "https://"+to, "--ca", ca); !strings.Contains(got, "koeln") || !strings.Contains(got, "bonn") {
+		if got := from.RunWithInput("", "node", "list", "-o", "wide", "--api", "https://"+to, "--ca", ca); !strings.Contains(got, "koeln") || !strings.Contains(got, "bonn") {
 			t.Errorf("unexpected node list over TLS: %s", got)
 		}
-		if got := from.RunWithInput("", "nodes", "--api", "https://"+to); !strings.Contains(got, "muster cluster ca export") {
+		if got := from.RunWithInput("", "node", "list", "-o", "wide", "--api", "https://"+to); !strings.Contains(got, "muster cluster ca export") {
 			t.Errorf("without the CA certificate: got %s, want advice to export it", got)
 		}
-		if got := from.RunWithInput("", "nodes", "--api", to); !strings.Contains(got, "use https://"+to) {
+		if got := from.RunWithInput("", "node", "list", "-o", "wide", "--api", to); !strings.Contains(got, "use https://"+to) {
 			t.Errorf("over plain HTTP: got %s, want advice to use https", got)
 		}
 		for _, name := range []string{to, "leader.mesos", "master.mesos", "mesos.example.org"} {

@@ -36,18 +36,18 @@ func TestFrameworksRunThroughConfinedWorker(t *testing.T) {
 	checkReadsOnWorker(t, c, worker, voter)
 	f.Teardown()
 
-	for _, args := range []string{"deactivate " + voter.Name, "run -- true", "quota remove web"} {
+	for _, args := range []string{"node deactivate " + voter.Name, "run -- true", "role quota rm web"} {
 		if _, err := worker.TryAs("", strings.Fields(args)...); !strings.Contains(fmt.Sprint(err), "worker") {
 			t.Errorf("%s as the worker's root: got %v, want a refusal", args, err)
 		}
 	}
 	for _, verb := range []string{"deactivate", "reactivate"} {
-		if _, err := worker.TryAs("", verb, worker.Name); err != nil {
+		if _, err := worker.TryAs("", "node", verb, worker.Name); err != nil {
 			t.Error(err)
 		}
 	}
 
-	worker.AsAdmin("deactivate", leader.Name)
+	worker.AsAdmin("node", "deactivate", leader.Name)
 	finished := make(chan error, 1)
 	go func() {
 		_, err := worker.TryAs(c.AdminToken, "run", "--name", "gated", "--",
@@ -55,13 +55,13 @@ func TestFrameworksRunThroughConfinedWorker(t *testing.T) {
 		finished <- err
 	}()
 	e2e.Await(t, "the task", func() bool {
-		_, err := worker.TryAs(c.AdminToken, "exec", "gated", "--", "true")
+		_, err := worker.TryAs(c.AdminToken, "task", "exec", "gated", "--", "true")
 		return err == nil
 	})
 	leader.Kill()
 	c.AwaitLeader()
 	// The task may exit before exec has reported its result, so only the result of the run counts.
-	if _, err := worker.TryAs(c.AdminToken, "exec", "gated", "--", "touch", "released"); err != nil {
+	if _, err := worker.TryAs(c.AdminToken, "task", "exec", "gated", "--", "touch", "released"); err != nil {
 		t.Log(err)
 	}
 	if err := <-finished; err != nil {
@@ -121,7 +121,7 @@ func TestStreamOnWorkerSurvivesSecuring(t *testing.T) {
 
 	leader.AsAdmin("cluster", "secure", "--yes")
 	e2e.Await(t, "the leader to reject the worker's root", func() bool {
-		_, err := worker.TryAs("", "reactivate", leader.Name)
+		_, err := worker.TryAs("", "node", "reactivate", leader.Name)
 		return strings.Contains(fmt.Sprint(err), "its own node")
 	})
 	e2e.Reconcile(t, f, running...)

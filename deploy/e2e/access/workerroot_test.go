@@ -54,12 +54,12 @@ constraints: [[hostname, IS, "%s"]]
 container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`, id, d.IP)))
 	}
 	// A small backup is one compressed block, so truncating it would destroy the manifest and prevent the upload.
-	shop.AsAdmin("exec", "db", "--", "sh", "-c", "head -c 2097152 /dev/urandom >data/random")
+	shop.AsAdmin("task", "exec", "db", "--", "sh", "-c", "head -c 2097152 /dev/urandom >data/random")
 	checkUserThroughWorker(shop, other, dir)
 
 	for _, command := range []string{
-		"config show password", "exec db -- true", "exec scale -- true", "logs db", "volume backup db " + dir + "x.tar.zst",
-		"node deactivate " + office.Name, "node drain " + other.Name, "quota remove web", "service run " + dir + "db.yaml",
+		"config show password", "task exec db -- true", "task exec scale -- true", "task logs db", "volume backup db " + dir + "x.tar.zst",
+		"node deactivate " + office.Name, "node drain " + other.Name, "role quota rm web", "service run " + dir + "db.yaml",
 		"run -- true", "user add eve --role admin", "node rm --force " + other.Name, "image push " + dir + "app.tar",
 	} {
 		checkCLI(shop, root, command, "failed.*muster login")
@@ -79,9 +79,9 @@ container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`
 
 	checkOwnTasks := func() {
 		var wg sync.WaitGroup // without a leader, each command first waits for one
-		wg.Go(func() { checkCLI(shop, root, "logs till", "ok.*I am till") })
-		wg.Go(func() { checkCLI(shop, root, "exec till -- cat data/name", "ok.*I am till") })
-		wg.Go(func() { checkCLI(shop, c.AdminToken, "exec till -- cat data/name", "ok.*I am till") })
+		wg.Go(func() { checkCLI(shop, root, "task logs till", "ok.*I am till") })
+		wg.Go(func() { checkCLI(shop, root, "task exec till -- cat data/name", "ok.*I am till") })
+		wg.Go(func() { checkCLI(shop, c.AdminToken, "task exec till -- cat data/name", "ok.*I am till") })
 		checkCLI(shop, root, "task list --local", "ok.*till.*RUNNING")
 		wg.Wait()
 	}
@@ -104,11 +104,11 @@ func checkUserThroughWorker(worker, other *e2e.Node, dir string) {
 	}
 	for _, step := range [][2]string{
 		{"config set password -f " + dir + "db.yaml"}, {"config show password", "I am db"},
-		{"exec db -- cat - data/name", "I am db"}, {"exec scale -- cat - data/name", "I am scale"},
-		{"logs db", "I am db"}, {"service logs scale", "I am scale"},
+		{"task exec db -- cat - data/name", "I am db"}, {"task exec scale -- cat - data/name", "I am scale"},
+		{"task logs db", "I am db"}, {"service logs scale", "I am scale"},
 		{"volume backup db " + dir + "db.tar.zst"}, {"volume list", "scale"},
 		{"image push " + dir + "app.tar"}, {"image list", "app:1"}, {"user add val --role viewer"},
-		{"quota set web --limit cpus:1"}, {"status", other.Name},
+		{"role quota set web --limit cpus:1"}, {"status", other.Name},
 	} {
 		checkCLI(worker, worker.Token, step[0], "ok.*"+step[1])
 	}

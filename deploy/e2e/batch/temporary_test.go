@@ -15,7 +15,7 @@ func createTemporaryToken(voter *e2e.Machine, flags ...string) string {
 // shutDown stops a node as the systemd units do.
 func shutDown(m *e2e.Machine) {
 	m.StopDaemon()
-	m.AsRoot("purge", "--grace", "30s")
+	m.AsRoot("node", "purge", "--grace", "30s")
 }
 
 func TestTemporaryNodeHandsOverAndIsRemoved_Long(t *testing.T) {
@@ -31,7 +31,7 @@ func TestTemporaryNodeHandsOverAndIsRemoved_Long(t *testing.T) {
 	admin.expect(succeeds, "service", "run", writeFile(t, "g.yaml", `{id: everywhere, cmd: sleep 1000, cpus: 0.1, mode: global}`))
 	admin.expect(succeeds, "node", "deactivate", "a")
 	admin.expect(succeeds, "run", "--detach", "--name", "web", "--", "sleep", "1000")
-	admin.expect(succeeds, "service", "run", "--detach", writeFile(t, "db.yaml",
+	admin.expect(succeeds, "service", "run", "--wait=false", writeFile(t, "db.yaml",
 		`{id: db, cmd: sleep 1000, cpus: 0.1, container: {volumes: [{containerPath: data, persistent: {size: 1}}]}}`))
 	admin.await("temporary node, which gets no volumes", "service", "show", "db")
 	admin.expect(succeeds, "node", "reactivate", "a")

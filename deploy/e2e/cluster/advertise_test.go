@@ -85,7 +85,7 @@ func TestNodesBehindOneToOneNATHaveBothAddressesAndAName_Long(t *testing.T) {
 	shop.AwaitOutput("doctor", e2e.AnyExit, "muster join TOKEN")
 
 	a.CLI("node", "settings", "set", "new-name", "--all", "advertise_name=new.test")
-	a.CLI("node", "settings", "--remove", "cluster-name")
+	a.CLI("node", "settings", "rm", "cluster-name")
 	e2e.Await(t, "only the new name", func() bool {
 		var e apitypes.Endpoints
 		return b.Node.GetJSON(t.Context(), apitypes.EndpointsPath, &e) == nil && slices.Equal(e.Names, []string{"new.test"}) &&

@@ -83,14 +83,14 @@ func TestCloneStaysRejectedUntilAccepted(t *testing.T) {
 		e2e.NoError(t, m.PowerOff())
 		m.PowerOn()
 	}
-	expectData := func(file string) { c.Cloud.AwaitOutput("exec db -- ls data/", e2e.Succeeds, file) }
-	c.Cloud.CLI("exec", "db", "--", "touch", "data/old")
+	expectData := func(file string) { c.Cloud.AwaitOutput("task exec db -- ls data/", e2e.Succeeds, file) }
+	c.Cloud.CLI("task", "exec", "db", "--", "touch", "data/old")
 	powerCycle(till)
 	clone := e2e.PowerOn(t, t.TempDir(), "clone", "198.18.0.9", e2e.InternetGateway, nil)
 	e2e.NoError(t, exec.Command("cp", "-a", till.Node.Dir+"/.", clone.Node.Dir).Run())
 	clone.Args = []string{"--name", "till", "--hostname", "till"}
 	till.StartDaemon()
-	c.Cloud.AwaitOutput("exec db -- mv data/old data/new", e2e.Succeeds)
+	c.Cloud.AwaitOutput("task exec db -- mv data/old data/new", e2e.Succeeds)
 
 	remedy := func(address string) []string {
 		var found []string

@@ -21,9 +21,11 @@ func TestCommandsFailOverToAnotherNode(t *testing.T) {
 	leader.Kill()
 	several := leader.API() + "," + other.API()
 	e2e.Await(t, "the task to be listed through the other node", func() bool {
-		return strings.Contains(string(other.CLI("tasks", "--api", several)), ids[0]+"   RUNNING")
+		return strings.Contains(string(other.CLI("task", "list", "--api", several)), ids[0]+"   RUNNING")
 	})
-	for args, want := range map[string]string{"stop": ids[0], "drain": other.Name, "explain": f.ID(), "quota set": "*"} {
+	for args, want := range map[string]string{
+		"task stop": ids[0], "node drain": other.Name, "framework explain": f.ID(), "role quota set": "*",
+	} {
 		line := append([]string{"__complete"}, strings.Fields(args)...)
 		if reported := string(other.CLI(append(line, "--api", several, "")...)); !strings.Contains(reported, want) {
 			t.Errorf("wrong completion for %s: %s", args, reported)
@@ -32,7 +34,7 @@ func TestCommandsFailOverToAnotherNode(t *testing.T) {
 			t.Errorf("completion for %s without a reachable node = %s, want no suggestions", args, reported)
 		}
 	}
-	if _, err := e2e.TryCLI("tasks", "--api", leader.API()+",127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), leader.API()) || !strings.Contains(err.Error(), "127.0.0.1:1") {
+	if _, err := e2e.TryCLI("task", "list", "--api", leader.API()+",127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), leader.API()) || !strings.Contains(err.Error(), "127.0.0.1:1") {
 		t.Errorf("without a reachable node: got %v, want an error that names the address", err)
 	}
 }

@@ -34,7 +34,7 @@ func TestDevelopmentCluster(t *testing.T) {
 			Cluster string `json:"cluster_id"`
 			Nodes   []struct{ Name string }
 		}
-		e2e.ParseJSON(t, e2e.CLI(t, "nodes", "-o", "json"), &view)
+		e2e.ParseJSON(t, e2e.CLI(t, "status", "-o", "json"), &view)
 		if len(view.Nodes) != 2 || seen != "" && seen != view.Cluster {
 			t.Errorf("%+v, was %s", view, seen)
 		}
@@ -74,7 +74,7 @@ func TestDevClusterIsReadyWithThreeVoters(t *testing.T) {
 	dev := e2e.StartCLI(t, "dev", "--nodes", "3", "--dir", t.TempDir())
 	e2e.Await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.Stdout.String(), "Ctrl-C") })
 	var members testbed.Members
-	if e2e.ParseJSON(t, e2e.CLI(t, "nodes", "-o", "json"), &members); len(members.Voters()) != 3 {
+	if e2e.ParseJSON(t, e2e.CLI(t, "status", "-o", "json"), &members); len(members.Voters()) != 3 {
 		t.Errorf("muster dev reported ready with voters %v, want 3 voters", members.Voters())
 	}
 	if err := dev.Cmd.Process.Signal(unix.SIGINT); err != nil {

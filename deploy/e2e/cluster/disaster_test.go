@@ -24,7 +24,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	c := e2e.StartCluster(t, 3)
 	leader := c.AwaitLeader()
 	victim := c.OtherNode(leader)
-	leader.CLI("weight", "set", "web", "3", "--api", leader.API())
+	leader.CLI("role", "weight", "set", "web", "3", "--api", leader.API())
 	// Stop the daemon cleanly, so that it records the last index of its Raft log. A running daemon records the index
 	// only once a second.
 	if err := victim.Signal(unix.SIGTERM); err != nil {
@@ -40,13 +40,13 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	victim.MustStart()
 	e2e.Await(t, "a log message about the damaged log", func() bool { return strings.Contains(logged(victim), "damaged") })
 	e2e.Await(t, "another node to report the disk fault", func() bool {
-		return strings.Contains(string(leader.CLI("nodes", "--api", leader.API())), "no space left on device")
+		return strings.Contains(string(leader.CLI("node", "list", "-o", "wide", "--api", leader.API())), "no space left on device")
 	})
-	own := string(victim.CLI("quorum", "--api", victim.API()))
+	own := string(victim.CLI("cluster", "quorum", "--api", victim.API()))
 	if !strings.Contains(own, leader.Name) {
 		t.Errorf("the quorum view does not name the leader: %s", own)
 	}
-	leader.CLI("weight", "set", "db", "5", "--api", leader.API()) // the other voters can still commit this change
+	leader.CLI("role", "weight", "set", "db", "5", "--api", leader.API()) // the other voters can still commit this change
 
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	})
 	leader.Kill() // the remaining majority now depends on the victim's vote
 	now := c.AwaitLeader()
-	if text := string(now.CLI("roles", "--api", now.API())); !strings.Contains(text, "web") || !strings.Contains(text, "db") {
+	if text := string(now.CLI("role", "list", "--api", now.API())); !strings.Contains(text, "web") || !strings.Contains(text, "db") {
 		t.Errorf("roles: %s", text)
 	}
 }

@@ -43,7 +43,7 @@ func TestClusterOverIPv6(t *testing.T) {
 			Addresses []string `json:"addresses"`
 		} `json:"nodes"`
 	}
-	e2e.ParseJSON(t, all[1].CLI(append([]string{"nodes", "-o", "json"}, api...)...), &reported)
+	e2e.ParseJSON(t, all[1].CLI(append([]string{"status", "-o", "json"}, api...)...), &reported)
 	for _, n := range reported.Nodes {
 		six := func(a string) bool { return strings.HasPrefix(a, "/ip6/fd00:5055::") }
 		four := func(a string) bool { return strings.HasPrefix(a, "/ip4/198.18.0.3/") }

@@ -44,7 +44,7 @@ func TestInvalidJoinTokensAreRejected(t *testing.T) {
 			t.Errorf("repeating %s: got %v, want an already-a-member error", args[0], err)
 		}
 	}
-	if _, err := e2e.TryCLI("purge", "--dir", d.Dir); err == nil || !strings.Contains(err.Error(), "already running") {
+	if _, err := e2e.TryCLI("node", "purge", "--dir", d.Dir); err == nil || !strings.Contains(err.Error(), "already running") {
 		t.Errorf("purge while the daemon runs: got %v, want an error", err)
 	}
 	if m, err := d.Members(t.Context()); err != nil || len(m.Nodes) != 1 {
@@ -96,7 +96,7 @@ func TestDaemonUsesFlagsOfInitAndJoin(t *testing.T) {
 	second.AsRoot("join", founded.Token, "--no-mdns", "--zone", "north", "--attributes", "rack:top-shelf")
 	second.Start()
 	e2e.Await(t, "the zone and the attribute", func() bool {
-		return strings.Contains(first.RunWithInput("", "node", "status"), "north") &&
-			strings.Contains(first.RunWithInput("", "node", "agents", "-o", "json"), "top-shelf")
+		return strings.Contains(first.RunWithInput("", "status"), "north") &&
+			strings.Contains(first.RunWithInput("", "node", "list", "-o", "json"), "top-shelf")
 	})
 }

@@ -140,12 +140,12 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
 	_, _ = rand.Read(large.Value) // rand.Read never fails
 	key, saved := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "saved")
-	e2e.CLI(t, "snapshot", "key", key)
+	e2e.CLI(t, "cluster", "snapshot", "key", key)
 	done := make(chan error, 1)
 	go func() {
 		err := nodes.StoreVariable(t.Context(), "/far", large, "")
 		if err == nil {
-			_, err = follower.TryAsRoot("snapshot", "save", saved, "--key", key)
+			_, err = follower.TryAsRoot("cluster", "snapshot", "save", saved, "--key", key)
 		}
 		done <- err
 	}()

@@ -61,13 +61,15 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		do   func(from *e2e.Machine, of string) string
 		want string // expected output; % is replaced by the target machine's name
 	}{
-		{"logs", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "logs", "of-"+of) }, "out of %\n"},
-		{"logs --stderr", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "logs", "--stderr", "of-"+of) }, "error of %\n"},
+		{"logs", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "task", "logs", "of-"+of) }, "out of %\n"},
+		{"logs --stderr", func(m *e2e.Machine, of string) string {
+			return m.RunWithInput("", "task", "logs", "--stderr", "of-"+of)
+		}, "error of %\n"},
 		{"exec", func(m *e2e.Machine, of string) string {
-			return m.RunWithInput("", "exec", "of-"+of, "--", "cat", "stderr")
+			return m.RunWithInput("", "task", "exec", "of-"+of, "--", "cat", "stderr")
 		}, "error of %\n"},
 		{"exec -i", func(m *e2e.Machine, of string) string {
-			return m.RunWithInput("typed for "+of, "exec", "-i", "of-"+of, "--", "sh", "-c", "cat stdout; cat")
+			return m.RunWithInput("typed for "+of, "task", "exec", "-i", "of-"+of, "--", "sh", "-c", "cat stdout; cat")
 		}, "out of %\ntyped for %"},
 		{"containers", func(m *e2e.Machine, of string) string { return m.HTTPGet("/muster/v1/agents/" + of + "/containers") }, `"executor_id":"of-%"`},
 		{"files", func(m *e2e.Machine, of string) string {
@@ -75,17 +77,19 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		}, "out of %\n"},
 		{"usage", func(m *e2e.Machine, of string) string { return m.HTTPGet("/muster/v1/usage?node=" + of) }, `"node":"%"`},
 		{"logs, by ID suffix", func(m *e2e.Machine, of string) string {
-			return m.RunWithInput("", "logs", "--framework", f.ID(), "f-"+of)
+			return m.RunWithInput("", "task", "logs", "--framework", f.ID(), "f-"+of)
 		}, "out of %\n"},
 		{"exec, by ID suffix", func(m *e2e.Machine, of string) string {
-			return m.RunWithInput("", "exec", "f-"+of, "--", "cat", "stderr")
+			return m.RunWithInput("", "task", "exec", "f-"+of, "--", "cat", "stderr")
 		}, "error of %\n"},
-		{"top", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "top", "-o", "json") }, `"task_id": "of-%"`},
-		{"images", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "images", of, "-o", "json") }, `"node": "%"`},
+		{"top", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "cluster", "top", "-o", "json") }, `"task_id": "of-%"`},
+		{"images", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "image", "cached", of, "-o", "json") }, `"node": "%"`},
 		{"oversubscription", func(m *e2e.Machine, of string) string {
-			return m.RunWithInput("", "oversubscription", of, "-o", "json")
+			return m.RunWithInput("", "node", "oversubscription", of, "-o", "json")
 		}, `"node": "%"`},
-		{"resources", func(m *e2e.Machine, of string) string { return m.RunWithInput("", "resources", of, "-o", "json") }, `"hostname": "%"`},
+		{"resources", func(m *e2e.Machine, of string) string {
+			return m.RunWithInput("", "node", "resources", of, "-o", "json")
+		}, `"hostname": "%"`},
 	}
 	for _, c := range commands {
 		for _, from := range all {
@@ -105,14 +109,14 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Run("streams", func(t *testing.T) {
 		for i, from := range all {
 			to := all[(i+1)%len(all)].Name
-			followed := from.StartCLI("logs", "-f", "of-"+to)
+			followed := from.StartCLI("task", "logs", "-f", "of-"+to)
 			e2e.Await(t, "the earlier output", func() bool { return strings.Contains(followed.Stdout.String(), "out of "+to) })
-			from.RunWithInput("", "exec", "of-"+to, "--", "sh", "-c", "echo more >>stdout")
+			from.RunWithInput("", "task", "exec", "of-"+to, "--", "sh", "-c", "echo more >>stdout")
 			e2e.Await(t, "the new output", func() bool { return strings.Contains(followed.Stdout.String(), "more") })
-			shell := from.RunInTerminal("attach", "-it", "shell-"+to)
+			shell := from.RunInTerminal("task", "attach", "-it", "shell-"+to)
 			shell.SendKeys("stty size; echo in $MESOS_TASK_ID.\n", "30 90\r\nin shell-"+to+".")
 			shell.SendKeys("\x10\x11", "detached from shell-"+to)
-			top := from.RunInTerminal("top")
+			top := from.RunInTerminal("cluster", "top")
 			top.AwaitScreen("of-" + to)
 			top.SendKeys("m", "by mem")
 			top.SendKeys("q", "\x1b[?1049l")
@@ -133,20 +137,20 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Run("operator changes", func(t *testing.T) {
 		for i, from := range all {
 			to, other := all[(i+1)%len(all)].Name, all[(i+2)%len(all)]
-			from.CLI("reserve", to, "ops", "mem:32,disk:32")
+			from.CLI("role", "reserve", to, "ops", "mem:32,disk:32")
 			from.CLI("volume", "create", to, "ops", "data", "16")
-			if got := other.RunWithInput("", "resources", to); !strings.Contains(got, "data") {
+			if got := other.RunWithInput("", "node", "resources", to); !strings.Contains(got, "data") {
 				t.Errorf("a volume that %s created on %s is not listed on %s: %q", from.Name, to, other.Name, got)
 			}
 			from.CLI("volume", "destroy", to, "data")
-			from.CLI("unreserve", to, "ops", "mem:32,disk:32")
-			from.CLI("deactivate", to)
-			if got := other.RunWithInput("", "agents"); !strings.Contains(got, "deactivated") {
-				t.Errorf("node %s deactivated agent %s, but `muster agents` on %s does not show it: %q",
+			from.CLI("role", "unreserve", to, "ops", "mem:32,disk:32")
+			from.CLI("node", "deactivate", to)
+			if got := other.RunWithInput("", "node", "list", "-o", "wide"); !strings.Contains(got, "deactivated") {
+				t.Errorf("node %s deactivated agent %s, but `muster node list` on %s does not show it: %q",
 					from.Name, to, other.Name, got)
 			}
-			from.CLI("reactivate", to)
-			if got := from.RunWithInput("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
+			from.CLI("node", "reactivate", to)
+			if got := from.RunWithInput("", "task", "stop", "--wait=false", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
 				t.Errorf("muster stop on %s for a task on %s printed %q, want \"stopping\"", from.Name, to, got)
 			}
 		}
@@ -159,7 +163,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		for i, from := range all {
 			to := all[(i+1)%len(all)]
 			drained[to.Name] = true
-			got := from.RunWithInput("", "drain", to.Name, "--wait")
+			got := from.RunWithInput("", "node", "drain", to.Name, "--wait")
 			if want := "node " + to.Name + " on host " + to.Name + " at " + to.Address; !strings.Contains(got, " drained: "+want) {
 				t.Errorf("muster drain %s on node %s printed %q, want %q", to.Name, from.Name, got, want)
 			}
@@ -170,9 +174,9 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 						to.Name, m.Name, s.GetState())
 				}
 			}
-			from.CLI("reactivate", to.Name)
+			from.CLI("node", "reactivate", to.Name)
 		}
-		if got := all[0].RunWithInput("", "drain", "trier"); !strings.Contains(got, `none is called "trier"; there are:`) || !strings.Contains(got, "bonn at 198.18.0.2") {
+		if got := all[0].RunWithInput("", "node", "drain", "trier"); !strings.Contains(got, `none is called "trier"; there are:`) || !strings.Contains(got, "bonn at 198.18.0.2") {
 			t.Errorf("draining an unknown node printed %q, want an error that lists the known nodes", got)
 		}
 	})
@@ -198,15 +202,15 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	ended := func(when string) {
 		t.Helper()
 		for _, m := range rest {
-			if got := m.RunWithInput("", "tasks", "--all"); strings.Count(got, "past-") != 3 || strings.Count(got, "FINISHED") != 3 {
+			if got := m.RunWithInput("", "task", "list", "--all"); strings.Count(got, "past-") != 3 || strings.Count(got, "FINISHED") != 3 {
 				t.Errorf("%s %s does not list the 3 completed tasks:\n%s", when, m.Name, got)
 			}
-			if got := m.RunWithInput("", "frameworks", "--all"); !strings.Contains(got, "past@") {
+			if got := m.RunWithInput("", "framework", "list", "--all"); !strings.Contains(got, "past@") {
 				t.Errorf("%s %s does not list the completed framework:\n%s", when, m.Name, got)
 			}
 		}
 	}
-	session := rest[0].StartCLI("exec", "of-"+dies.Name, "--", "sh", "-c", "echo begun; exec sleep 1000")
+	session := rest[0].StartCLI("task", "exec", "of-"+dies.Name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	e2e.Await(t, "the exec command to start", func() bool { return session.Stdout.String() == "begun\n" })
 	dies.Node.Kill()
 	if code := session.Wait(); code == 0 || !strings.Contains(session.Stderr.String(), "node "+dies.Name) {
@@ -216,8 +220,8 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	next := e2e.AwaitLeader(t, rest)
 	ended("after the leader's death")
 	for _, m := range rest {
-		for what, want := range map[string]string{"nodes": "not re-registered", "agents": "not re-registered", "tasks": "of-" + dies.Name} {
-			if got := m.RunWithInput("", what); !strings.Contains(got, want) {
+		for what, want := range map[string]string{"status": "not re-registered", "node list -o wide": "not re-registered", "task list": "of-" + dies.Name} {
+			if got := m.RunWithInput("", strings.Fields(what)...); !strings.Contains(got, want) {
 				t.Errorf("%s on %s does not print %q:\n%s", what, m.Name, want, got)
 			}
 		}
@@ -227,7 +231,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
-	if got := rest[0].RunWithInput("", "logs", "of-"+dies.Name); !strings.Contains(got, "node "+dies.Name+" ") {
+	if got := rest[0].RunWithInput("", "task", "logs", "of-"+dies.Name); !strings.Contains(got, "node "+dies.Name+" ") {
 		t.Errorf("logs of a task on a lost machine: unexpected output %q", got)
 	}
 	dies.Start()
@@ -236,12 +240,12 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 		n, err := next.Node.Metric(t.Context(), "master/tasks_awaited")
 		return err == nil && n == 0
 	})
-	if got := rest[0].RunWithInput("", "logs", "of-"+dies.Name); got != "out of "+dies.Name+"\n" {
+	if got := rest[0].RunWithInput("", "task", "logs", "of-"+dies.Name); got != "out of "+dies.Name+"\n" {
 		t.Errorf("logs after the machine returned: unexpected output %q", got)
 	}
 	ended("after its return")
 	// Unlike a crash, a partition does not close the machine's connections, so the session has to time out.
-	session = rest[0].StartCLI("exec", "of-"+dies.Name, "--", "sh", "-c", "echo begun; exec sleep 1000")
+	session = rest[0].StartCLI("task", "exec", "of-"+dies.Name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	e2e.Await(t, "the exec command to start", func() bool { return session.Stdout.String() == "begun\n" })
 	dies.PartitionFrom(netip.MustParseAddr(rest[0].Address), netip.MustParseAddr(rest[1].Address))
 	if code := session.Wait(); code == 0 || !strings.Contains(session.Stderr.String(), "node "+dies.Name+" has been unresponsive since") {
@@ -264,7 +268,9 @@ func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 	all := e2e.StartUnsecuredMachines(t, []string{"--secrets", secrets, "--acls", `{
 		"launch_nested_container_sessions_under_parent_with_user": [{"principals": {"values": ["ann", "bob"]}, "users": {"values": ["root"]}}, {"principals": {"type": "NONE"}, "users": {"type": "ANY"}}],
 		"set_log_level": [{"principals": {"values": ["ann"]}, "level": {"type": "ANY"}}, {"principals": {"type": "ANY"}, "level": {"type": "NONE"}}]}`}, "koeln", "bonn")
-	e2e.Await(t, "both agents to be active", func() bool { return strings.Count(all[0].RunWithInput("", "agents"), "active") == 2 })
+	e2e.Await(t, "both agents to be active", func() bool {
+		return strings.Count(all[0].RunWithInput("", "node", "list", "-o", "json"), `"active": true`) == 2
+	})
 	f := e2e.Subscribe(t, all[0].Node, client.Protobuf, nil)
 	occupy(t, f, all)
 	louder := func(m *e2e.Machine, of string) string {
@@ -289,7 +295,7 @@ func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 		for _, from := range all {
 			for _, to := range all {
 				for what, c := range map[string]struct{ got, want string }{
-					"logs": {from.RunWithInput("", "logs", "of-"+to.Name), who.logs}, "exec": {from.RunWithInput("", "exec", "of-"+to.Name, "--", "cat", "stdout"), who.exec},
+					"logs": {from.RunWithInput("", "task", "logs", "of-"+to.Name), who.logs}, "exec": {from.RunWithInput("", "task", "exec", "of-"+to.Name, "--", "cat", "stdout"), who.exec},
 					"log level": {louder(from, to.Name), who.louder},
 				} {
 					if want := strings.ReplaceAll(c.want, "%", to.Name); !strings.Contains(c.got, want) {

@@ -47,18 +47,18 @@ func TestTokenLimitsAreEnforced(t *testing.T) {
 	short := d.NewJoinToken("--ttl", "1ms", "--uses", "0")
 	refused(short.Token, "it expired")
 	revoked := d.NewJoinToken("--uses", "0", "--ttl", "0")
-	d.CLI("token", "revoke", revoked.ID, "--api", c.Nodes[0].API())
+	d.CLI("token", "rm", revoked.ID, "--api", c.Nodes[0].API())
 	refused(revoked.Token, "revoked")
 	var list []e2e.JoinToken
 	e2e.ParseJSON(t, d.CLI("token", "list", "--api", d.API(), "-o", "json"), &list)
 	if len(list) != 1 { // only the token from `muster init`
 		t.Errorf("listed: %+v", list)
 	}
-	d.CLI("token", "revoke", list[0].ID, "--api", d.API())
+	d.CLI("token", "rm", list[0].ID, "--api", d.API())
 	refused(c.Token, "revoked")
 	for args, want := range map[string]string{
-		"token revoke 00000000": `"00000000"`, "token create --role king": `role: "king"`, "node remove nobody": `member "nobody" not found`,
-		"node remove " + d.Name: "is alive",
+		"token rm 00000000": `"00000000"`, "token create --role king": `role: "king"`, "node rm nobody": `member "nobody" not found`,
+		"node rm " + d.Name: "is alive",
 	} {
 		if _, err := e2e.TryCLI(append(strings.Fields(args), "--api", d.API())...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", args, err, want)
@@ -69,7 +69,7 @@ func TestTokenLimitsAreEnforced(t *testing.T) {
 func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	t.Parallel()
 	d := e2e.StartCluster(t, 1).Nodes[0]
-	reported := e2e.StartCLI(t, "events", "-o", "json", "--api", d.API())
+	reported := e2e.StartCLI(t, "cluster", "events", "-o", "json", "--api", d.API())
 	tells := func(what string) {
 		t.Helper()
 		e2e.Await(t, what, func() bool { return strings.Contains(reported.Stdout.String(), what) })
@@ -84,7 +84,7 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	tells(`"joined":["newcomer`)
-	d.CLI("ca", "rotate", "--api", d.API())
+	d.CLI("cluster", "ca", "rotate", "--api", d.API())
 	tells("AUTHORITY_CHANGED")
 	if out := reported.Stdout.String(); strings.Contains(out, "muster2-") {
 		t.Errorf("the output contains a token secret: %s", out)
@@ -100,11 +100,11 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	f := e2e.Subscribe(t, c.OtherNode(leader), client.Protobuf, nil)
 	f.LaunchAt(leader.IP, "led", "sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, "led")
-	_, err := e2e.TryCLI("leave", "--api", leader.API())
+	_, err := e2e.TryCLI("node", "leave", "--api", leader.API())
 	if err == nil || !strings.Contains(err.Error(), "tasks are running on this node (1)") {
 		t.Fatalf("leave while a task is running: got %v, want an error", err)
 	}
-	leader.CLI("leave", "--drain", "--api", leader.API())
+	leader.CLI("node", "leave", "--drain", "--api", leader.API())
 	e2e.Await(t, "the node's daemon to exit", func() bool { return !leader.Running() })
 	for _, part := range []string{"identity", "quorum"} {
 		if _, err := os.Stat(filepath.Join(leader.Dir, part)); !os.IsNotExist(err) {
@@ -114,7 +114,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	f.AwaitState(mesos.TaskState_TASK_KILLED, "led")
 	next := c.AwaitLeader()
 	e2e.Await(t, "the node's agent to be removed", func() bool {
-		return !strings.Contains(string(next.CLI("agents", "--api", next.API())), leader.IP+":")
+		return !strings.Contains(string(next.CLI("node", "resources", "-o", "json", "--api", next.API())), `"`+leader.IP+`"`)
 	})
 	if names := membersOf(next); len(names) != 3 {
 		t.Fatalf("members: %v", names)
@@ -122,7 +122,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	victim := c.OtherNode(next)
 	victim.Kill()
 	e2e.Await(t, "the killed node to become removable", func() bool {
-		_, err := e2e.TryCLI("node", "remove", victim.Name, "--api", next.API())
+		_, err := e2e.TryCLI("node", "rm", victim.Name, "--api", next.API())
 		return err == nil
 	})
 	if err := victim.Start(); err != nil {
@@ -143,7 +143,7 @@ func TestLeaderCanBeForciblyRemoved_Long(t *testing.T) {
 	f.LaunchAt(leader.IP, "lost", "sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, "lost")
 	remove := func(by *e2e.Node, more ...string) error {
-		_, err := e2e.TryCLI(append([]string{"node", "remove", leader.Name, "--api", by.API()}, more...)...)
+		_, err := e2e.TryCLI(append([]string{"node", "rm", leader.Name, "--api", by.API()}, more...)...)
 		return err
 	}
 	if err := remove(c.OtherNode(leader)); err == nil || !strings.Contains(err.Error(), "leads the cluster") {
@@ -190,7 +190,7 @@ func TestNodeChangesNameAndRole(t *testing.T) {
 	d.Name, d.Args = "renamed", []string{"--role", "gateway"}
 	d.MustStart()
 	e2e.Await(t, "the node's agent, which has no resources to offer", func() bool {
-		return strings.Contains(string(leader.CLI("agents", "--api", leader.API())), "overcommitted")
+		return strings.Contains(string(leader.CLI("node", "list", "-o", "wide", "--api", leader.API())), "overcommitted")
 	})
 	if names := membersOf(leader); !slices.Contains(names, "renamed") {
 		t.Errorf("members: %v", names)
@@ -209,7 +209,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 	dead := c.OtherNode(c.AwaitLeader())
 	dead.Kill()
 	remove := func(d *e2e.Node, by *e2e.Node, force ...string) error {
-		_, err := e2e.TryCLI(append([]string{"node", "remove", d.Name, "--api", by.API()}, force...)...)
+		_, err := e2e.TryCLI(append([]string{"node", "rm", d.Name, "--api", by.API()}, force...)...)
 		return err
 	}
 	e2e.Await(t, "the removal of a needed voter to be rejected", func() bool {
@@ -234,7 +234,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 	if names := membersOf(last); len(names) != 1 {
 		t.Errorf("members: %v", names)
 	}
-	if _, err := e2e.TryCLI("leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote is responding") {
+	if _, err := e2e.TryCLI("node", "leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote is responding") {
 		t.Errorf("leave on the last voter: got %v, want an error", err)
 	}
 	last.NewJoinToken() // check that the last node can still commit
@@ -245,7 +245,7 @@ func TestDrainedNodeTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartCluster(t, 3)
 	leader := c.AwaitLeader()
-	leader.CLI("drain", leader.IP, "--wait", "--api", leader.API())
+	leader.CLI("node", "drain", leader.IP, "--wait", "--api", leader.API())
 	e2e.Await(t, "another leader", func() bool {
 		m, err := leader.Members(t.Context())
 		return err == nil && m.LeaderName() != "" && m.LeaderName() != leader.Name

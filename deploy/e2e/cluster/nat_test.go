@@ -207,7 +207,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 
 // connectionTo returns the kind of connection that the host has to the named node.
 func connectionTo(h *e2e.Machine, name string) string {
-	out, err := h.TryCLI("nodes", "-o", "json")
+	out, err := h.TryCLI("status", "-o", "json")
 	if err != nil {
 		return err.Error()
 	}

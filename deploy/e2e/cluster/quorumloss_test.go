@@ -93,8 +93,8 @@ func TestMajorityLost_Long(t *testing.T) {
 	if code != http.StatusServiceUnavailable || body == "" {
 		t.Errorf("a quota: %d %s", code, body)
 	}
-	reported := string(last.CLI("quorum", "--api", last.API()))
-	for _, want := range []string{"No leader is known", "cannot make changes", " of 3; required: 2", "muster recover"} {
+	reported := string(last.CLI("cluster", "quorum", "--api", last.API()))
+	for _, want := range []string{"No leader is known", "cannot make changes", " of 3; required: 2", "muster cluster recover"} {
 		if !strings.Contains(reported, want) {
 			t.Errorf("muster quorum does not print %q: %s", want, reported)
 		}

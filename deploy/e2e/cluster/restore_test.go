@@ -21,7 +21,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	elsewhere := t.TempDir()
 	key, folder := filepath.Join(elsewhere, "key"), filepath.Join(elsewhere, "snapshots")
 	var pair struct{ Public string }
-	e2e.ParseJSON(t, e2e.CLI(t, "snapshot", "key", key, "-o", "json"), &pair)
+	e2e.ParseJSON(t, e2e.CLI(t, "cluster", "snapshot", "key", key, "-o", "json"), &pair)
 	all := e2e.StartMachines(t, []string{"--snapshot-dir", folder, "--snapshot-key", pair.Public, "--snapshot-interval", "1s", "--snapshots-kept", "2"}, "koeln", "bonn")
 	koeln, bonn := all[0], all[1]
 	e2e.AwaitLeader(t, all)
@@ -35,7 +35,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	f := e2e.Subscribe(t, trier.Node, client.Protobuf, nil)
 	f.LaunchAt("trier", "survivor", "sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, "survivor")
-	koeln.CLI("weight", "set", "web", "3")
+	koeln.CLI("role", "weight", "set", "web", "3")
 	before := snapshots(t, folder, "koeln")
 	e2e.Await(t, "newer snapshots to be saved", func() bool {
 		now := snapshots(t, folder, "koeln")
@@ -46,7 +46,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	koeln.Node.Kill()
 	left := snapshots(t, folder, "koeln")
 	saved := left[len(left)-1]
-	restore := []string{"snapshot", "restore", saved, "--key", key, "--confirm", "muster"}
+	restore := []string{"cluster", "snapshot", "restore", saved, "--key", key, "--confirm", "muster"}
 	if _, err := essen.TryAsRoot(restore...); err == nil || !strings.Contains(err.Error(), "the cluster is not lost") {
 		t.Errorf("restore while a standby has newer state: got %v, want an error", err)
 	}
@@ -64,7 +64,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 		{[]string{"--key", pair.Public}, "a public key cannot decrypt"},
 		{[]string{"--key", key}, "--confirm muster"},
 	} {
-		if _, err := essen.TryAsRoot(append([]string{"snapshot", "restore", saved}, c.args...)...); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := essen.TryAsRoot(append([]string{"cluster", "snapshot", "restore", saved}, c.args...)...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("restore %v: %v", c.args, err)
 		}
 	}
@@ -81,10 +81,10 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	if is := trier.Members().ClusterID; is != was || was == "" {
 		t.Errorf("the cluster ID changed from %q to %q", was, is)
 	}
-	if text := string(trier.CLI("roles")); !strings.Contains(text, "web") {
+	if text := string(trier.CLI("role", "list")); !strings.Contains(text, "web") {
 		t.Errorf("roles: %s", text)
 	}
-	if text := string(essen.CLI("tasks")); !strings.Contains(text, "survivor") || !strings.Contains(text, "RUNNING") {
+	if text := string(essen.CLI("task", "list")); !strings.Contains(text, "survivor") || !strings.Contains(text, "RUNNING") {
 		t.Errorf("the surviving task is not listed as running: %s", text)
 	}
 	if got := trier.RunWithInput("", "run", "--follow", "--cpus", "0.1", "--mem", "32", "--", "echo", "hello"); !strings.Contains(got, "hello\n") {
@@ -122,7 +122,7 @@ func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 		name := rest[0].Members().LeaderName()
 		return name != "" && name != lone.Name
 	})
-	rest[0].CLI("weight", "set", "web", "3")
+	rest[0].CLI("role", "weight", "set", "web", "3")
 	e2e.Await(t, "the node to log that it has no leader", func() bool {
 		return strings.Contains(lone.LogTail(), `msg="this voter sees no leader" name=koeln for=`)
 	})
@@ -137,16 +137,16 @@ func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	lone.Node.Kill()
 	recovers := func(want string) {
 		t.Helper()
-		if _, err := lone.TryAsRoot("recover", "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := lone.TryAsRoot("cluster", "recover", "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("recover: %v, want %q", err, want)
 		}
 	}
-	recovers("--gone")
+	recovers("--yes")
 	lone.PartitionFrom()
 	recovers("the cluster is not lost")
 	lone.Start()
 	e2e.AwaitLeader(t, all)
-	if got := string(lone.CLI("roles")); !strings.Contains(got, "web") {
+	if got := string(lone.CLI("role", "list")); !strings.Contains(got, "web") {
 		t.Errorf("expected the role committed by the other nodes to be listed, got: %s", got)
 	}
 }

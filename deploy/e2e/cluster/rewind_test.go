@@ -55,7 +55,7 @@ func TestOnlyVoterIsRestoredFromAnImage_Long(t *testing.T) {
 			var out []byte
 			e2e.Await(t, "a command in "+project, func() bool {
 				var err error
-				out, err = cloud.TryAsRoot("exec", project+"/db", "--", "cat", "/data/log")
+				out, err = cloud.TryAsRoot("task", "exec", project+"/db", "--", "cat", "/data/log")
 				return err == nil
 			})
 			if got := strings.Join(strings.Fields(string(out)), " "); got != want {

@@ -11,8 +11,8 @@ import (
 func TestZoneWithoutRegionIsShownAsConfigured(t *testing.T) {
 	t.Parallel()
 	d := e2e.StartClusterWith(t, testbed.Config{Args: []string{"--zone", "hq"}}).Nodes[0]
-	for _, name := range []string{"nodes", "quorum"} {
-		if out := string(e2e.CLI(t, name, "--api", d.API())); !strings.Contains(out, " hq ") {
+	for _, name := range []string{"status", "cluster quorum"} {
+		if out := string(e2e.CLI(t, append(strings.Fields(name), "--api", d.API())...)); !strings.Contains(out, " hq ") {
 			t.Errorf("%s does not show the zone hq:\n%s", name, out)
 		}
 	}

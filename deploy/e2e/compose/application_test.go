@@ -217,7 +217,7 @@ func (a *application) growDatabase() {
 		a.T.Fatalf("want a volume of 200 MiB on %s:\n%s", before, volumes)
 	}
 	e2e.Await(a.T, "a database task with more CPUs and memory", func() bool {
-		return strings.Contains(string(a.Cloud.CLI("tasks")), "cpus:0.2 mem:256")
+		return strings.Contains(string(a.Cloud.CLI("task", "list")), "cpus:0.2 mem:256")
 	})
 }
 
@@ -242,7 +242,12 @@ func (a *application) moveDatabase() {
 	if host := a.databaseHost(); host != target {
 		a.T.Fatalf("the database is on %s, want %s", host, target)
 	}
-	a.Cloud.CLI("service", "move", "shop/db", "--confirm")
+	a.removeRetainedCopy()
+}
+
+func (a *application) removeRetainedCopy() {
+	volumes := a.Cloud.CLI("service", "volumes", "shop/db", "-o", "json")
+	a.Cloud.CLI("volume", "rm", e2e.OnlyCopy(a.T, volumes, "retained"))
 }
 
 func (a *application) restoreBackup() {
@@ -251,7 +256,7 @@ func (a *application) restoreBackup() {
 	a.query("delete from orders")
 	a.runWithKills("volume", "restore", "shop/db", file)
 	e2e.Await(a.T, "the restored rows", func() bool { return a.query("select count(*) from orders") != "0" })
-	a.Cloud.CLI("volume", "restore", "shop/db", "--confirm")
+	a.removeRetainedCopy()
 }
 
 // runWithKills runs a command that starts a move or a restore. Whenever it sees a new phase, it kills the command and

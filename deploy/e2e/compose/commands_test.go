@@ -107,7 +107,7 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 	u.expect("input\nmore\n", "exec db cat /data/note")
 	u.expect("own\n", "exec db cat /own")
 	u.expect("input\n", "exec --index 2 web cat /tmp/note")
-	u.expect("no changes\n", "plan")
+	u.expect("no changes\n", "up --dry-run")
 
 	// The container polls for its first session. If it misses a very short one, it keeps waiting for two minutes.
 	client := u.command("run", "--no-deps", "web", "sh", "-c",

@@ -92,7 +92,7 @@ func TestComposeProjectRunsAcrossSites_Long(t *testing.T) {
 	if _, err := e2e.GetBody(internet, "http://"+c.Cloud.Address+":8081/cgi-bin/state", ""); err == nil {
 		t.Error("a port that is published on 127.0.0.1 is reachable from the internet")
 	}
-	if plan := compose("plan"); plan != "no changes\n" {
+	if plan := compose("up", "--dry-run"); plan != "no changes\n" {
 		t.Errorf("plan after up:\n%s", plan)
 	}
 	compose("up")

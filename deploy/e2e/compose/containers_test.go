@@ -70,7 +70,7 @@ func TestComposeContainersBehaveAsInDocker_Long(t *testing.T) {
 	e2e.Await(t, "the host name of the second replica", func() bool {
 		return strings.Contains(p.Run("logs", "twice"), "shop-twice-2")
 	})
-	if plan := p.Run("plan", "strict", "job"); plan != "no changes\n" {
+	if plan := p.Run("up", "--dry-run", "strict", "job"); plan != "no changes\n" {
 		t.Errorf("got the plan:\n%s", plan)
 	}
 
@@ -81,7 +81,7 @@ func TestComposeContainersBehaveAsInDocker_Long(t *testing.T) {
 	pushCheckedImage(t, "2")
 	p.Run("up", "web", "job")
 	p.Expect("web", "hostname; echo $V", "shop-web-1 2")
-	if got := p.Run("logs", "job") + p.Run("plan", "web", "job"); !strings.HasSuffix(got, "version 2\nno changes\n") {
+	if got := p.Run("logs", "job") + p.Run("up", "--dry-run", "web", "job"); !strings.HasSuffix(got, "version 2\nno changes\n") {
 		t.Errorf("want one run of the job with the new image, got:\n%s", got)
 	}
 }

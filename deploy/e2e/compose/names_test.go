@@ -63,7 +63,7 @@ func TestPrintedNamesAreAcceptedByEveryCommand_Long(t *testing.T) {
 
 	site, volume := cell("network", "SITE"), cell("volume list", "VOLUME")
 	node, task := cell("task list", "HOST"), cell("task list", "TASK")
-	if other := cell("node status --node shop2", "SITE"); other != site {
+	if other := cell("node list -o wide --node shop2", "SITE"); other != site {
 		t.Errorf("the site is %q in the network and %q in the node table", site, other)
 	}
 	expect("shop2  open", "service logs retail/till --in-site", site)

@@ -140,15 +140,15 @@ func TestComposeNetworksBehaveAsInDocker_Long(t *testing.T) {
 		expect(path+"/server", dropped)
 	}
 	office.AwaitOutput("network check /shop/proxy /shop/db", e2e.AnyExit, "add a common network")
-	office.AwaitOutput("exec /shop/proxy -- ping -c 1 web", e2e.Succeeds, "1 packets received")
+	office.AwaitOutput("task exec /shop/proxy -- ping -c 1 web", e2e.Succeeds, "1 packets received")
 	const overTCP = `\0\25id\1\0\0\1\0\0\0\0\0\0\3web\0\0\1\0\1` // a query for the address of "web."
-	reply := office.AsRoot("exec", "/shop/proxy", "--", "sh", "-c", "printf '"+overTCP+"' | nc 127.0.0.11 53")
+	reply := office.AsRoot("task", "exec", "/shop/proxy", "--", "sh", "-c", "printf '"+overTCP+"' | nc 127.0.0.11 53")
 	if m := new(dns.Msg); len(reply) < 2 || m.Unpack(reply[2:]) != nil || len(m.Answer) != 1 {
 		t.Errorf("got %q over TCP, want an address", reply)
 	}
 	for _, target := range []string{e2e.InternetGateway, office.Address + ":8080/server"} {
 		e2e.Await(t, target+" to be unreachable without a network", func() bool {
-			_, err := office.TryAsRoot("exec", "/shop/sealed", "--", "wget", "-O-", "http://"+target)
+			_, err := office.TryAsRoot("task", "exec", "/shop/sealed", "--", "wget", "-O-", "http://"+target)
 			return strings.Contains(fmt.Sprint(err), "Connection refused")
 		})
 	}

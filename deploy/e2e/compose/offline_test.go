@@ -46,7 +46,7 @@ func TestSiteAvoidsUnresponsiveMachine_Long(t *testing.T) {
 			until [ $(busybox nslookup -type=a web. | busybox grep -c '^Name:') = $1 ]; do busybox sleep 0.2; done
 		}
 		`
-		till.AsRoot("exec", "site/client", "--", "busybox", "timeout", "120", "sh", "-ec", awaitReplicas+script)
+		till.AsRoot("task", "exec", "site/client", "--", "busybox", "timeout", "120", "sh", "-ec", awaitReplicas+script)
 	}
 	const fetch = `; for i in $(busybox seq 30); do wget -q -O- http://web; done`
 	setStoreLink := func(up bool) {

@@ -24,14 +24,14 @@ func TestComposeAppliesCPUSetSeccompAndEmptyBinds_Long(t *testing.T) {
 	const status = "grep -E '^(Seccomp|Cpus_allowed_list):' /proc/self/status"
 	p.Expect("web", status, "Seccomp: 2 Cpus_allowed_list: "+cpu)
 	p.Expect("web", "cd /d/e && ! (: >f) 2>/dev/null && : >/mark && echo *", "*")
-	e2e.Await(t, "the next pull to be due", func() bool { return p.Run("plan") != "no changes\n" })
+	e2e.Await(t, "the next pull to be due", func() bool { return p.Run("up", "--dry-run") != "no changes\n" })
 	p.Run("up")
 	p.Expect("web", "echo /mar*", "/mark")
 
-	messages, err := exec.Command(e2e.Binary, "compose", "-f", p.File, "plan").CombinedOutput()
+	messages, err := exec.Command(e2e.Binary, "compose", "-f", p.File, "up", "--dry-run").CombinedOutput()
 	e2e.NoError(t, err)
 	e2e.NoError(t, runSettingsCommand(string(messages)))
-	e2e.Await(t, "the node to allow it", func() bool { return strings.Contains(p.Run("plan"), "muster.compose.unconfined") })
+	e2e.Await(t, "the node to allow it", func() bool { return strings.Contains(p.Run("up", "--dry-run"), "muster.compose.unconfined") })
 	p.Run("up")
 	p.Expect("web", status, "Seccomp: 0 Cpus_allowed_list: "+cpu)
 }

@@ -66,7 +66,7 @@ func TestComposePlacesProjectsBelowTeamGroup(t *testing.T) {
 	ann.MustFail("bad address", compose("exec -T web wget -qO- cache")...)
 	ann.Must("compose", "-p", "team-a", "down", "--all-volumes")
 
-	for _, line := range []string{"plan", "logs", "stop", "start", "restart db", "cp db:/v/index.html " + t.TempDir()} {
+	for _, line := range []string{"up --dry-run", "logs", "stop", "start", "restart db", "cp db:/v/index.html " + t.TempDir()} {
 		ann.Must(compose(line)...)
 	}
 	expect(ann, "-p team-a/blog ps --services", "db web")

@@ -74,6 +74,6 @@ func TestTasksGoToNodesThatRunTheirImage(t *testing.T) {
 		"image", "push", archive)
 	native.AsAdmin("image", "push", archive, "--platform", "linux/s390x")
 	native.As(native.Token).MustFail("the image is for linux/s390x", "run", "--image", pushed, "--", "true")
-	native.RunService(app("waiting", pushed, "instances: 1"), "--detach")
+	native.RunService(app("waiting", pushed, "instances: 1"), "--wait=false")
 	native.AwaitText("is for linux/s390x, but the node is "+runtime.GOARCH, "service", "show", "waiting")
 }

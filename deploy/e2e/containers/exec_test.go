@@ -61,7 +61,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 			t.Errorf("one of 20 concurrent commands wrote %q, want hello", out)
 		}
 	}
-	gone := exec.Command(e2e.Binary, "exec", "--api", d.API(), "host", "--", "sleep", "4321")
+	gone := exec.Command(e2e.Binary, "task", "exec", "--api", d.API(), "host", "--", "sleep", "4321")
 	if err := gone.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 // attached clients has passed. The returned channel delivers the number of bytes read.
 func readLater(d *e2e.Node, args ...string) <-chan int64 {
 	d.T.Helper()
-	c := exec.Command(e2e.Binary, append([]string{"exec", "--api", d.API()}, args...)...)
+	c := exec.Command(e2e.Binary, append([]string{"task", "exec", "--api", d.API()}, args...)...)
 	out, err := c.StdoutPipe()
 	if err == nil {
 		err = c.Start()

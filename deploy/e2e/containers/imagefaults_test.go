@@ -134,7 +134,7 @@ func TestUpdatePullsBeforeItStopsAnInstance(t *testing.T) {
 			t.Fatalf("the service has the tasks %v, want %v", tasks, first)
 		}
 	}
-	run(r.Host+"/db:2", "--detach")
+	run(r.Host+"/db:2", "--wait=false")
 	e2e.Await(t, "the reason for the failed pull", func() bool {
 		return strings.Contains(string(d.CLI("service", "show", "db", "--api", d.API())), "has no such image")
 	})

@@ -50,7 +50,7 @@ func TestAllInstancesOfAVersionRunOneImage_Long(t *testing.T) {
 			if len(task.Containers) > 0 {
 				task.ID = task.Containers[0].TaskID
 			}
-			if got := d.CLI("exec", "--api", d.API(), task.ID, "--", "sh", "-c", "echo $VERSION"); string(got) != version+"\n" {
+			if got := d.CLI("task", "exec", "--api", d.API(), task.ID, "--", "sh", "-c", "echo $VERSION"); string(got) != version+"\n" {
 				t.Errorf("%s runs version %q, want %s", task.ID, got, version)
 			}
 		}

@@ -92,7 +92,7 @@ func TestRestartWithPullRunsTheNewImage(t *testing.T) {
 	push("two")
 	d.CLI("service", "restart", "shop/app", "--pull", "--api", d.API())
 	e2e.Await(t, "an instance with the new image", func() bool {
-		out, err := e2e.TryCLI("exec", "--api", d.API(), "shop/app", "--", "sh", "-c", "echo $VERSION")
+		out, err := e2e.TryCLI("task", "exec", "--api", d.API(), "shop/app", "--", "sh", "-c", "echo $VERSION")
 		return err == nil && string(out) == "two\n"
 	})
 }

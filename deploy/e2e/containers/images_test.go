@@ -118,7 +118,7 @@ func TestTasksRunImages(t *testing.T) {
 			t.Errorf("%s: %v", id, s)
 		}
 	}
-	reported := string(d.CLI("tasks", "--all", "--api", d.API(), "-o", "json")) + d.LogTail(1<<20)
+	reported := string(d.CLI("task", "list", "--all", "--api", d.API(), "-o", "json")) + d.LogTail(1<<20)
 	for _, secret := range []string{"s3cret", "wr0ng", "YW5uOn"} {
 		if strings.Contains(reported, secret) {
 			t.Errorf("the output contains the password")
@@ -137,7 +137,7 @@ func TestTasksRunImages(t *testing.T) {
 			Containers []string
 		}
 	}
-	e2e.ParseJSON(t, d.CLI("images", "prune", "--exclude", "saved:2", "--api", d.API(), "-o", "json"), &left)
+	e2e.ParseJSON(t, d.CLI("image", "prune", "--exclude", "saved:2", "--api", d.API(), "-o", "json"), &left)
 	if len(left.Images) != 2 {
 		t.Errorf("images after pruning = %+v, want 2 images", left)
 	}

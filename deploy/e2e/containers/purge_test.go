@@ -43,14 +43,14 @@ func TestPurgeLeavesNothing(t *testing.T) {
 		t.Fatal("test setup failed to create the state that purge should remove")
 	}
 	d.Kill()
-	if out := string(d.CLI("purge", "--grace", "5s", "--dir", d.Dir)); !strings.Contains(out, "Removed 6 containers") {
+	if out := string(d.CLI("node", "purge", "--grace", "5s", "--dir", d.Dir)); !strings.Contains(out, "Removed 6 containers") {
 		t.Errorf("purge: %s", out)
 	}
 	if body, err := os.ReadFile(filepath.Join(asked, "stdout")); err != nil || !strings.Contains(string(body), "asked to end") {
 		t.Errorf("a task was not stopped gracefully: %q, %v", body, err)
 	}
 	awaitNoContainers(t, d, links)
-	if out := string(d.CLI("purge", "--dir", d.Dir)); !strings.Contains(out, "Removed 0 containers") {
+	if out := string(d.CLI("node", "purge", "--dir", d.Dir)); !strings.Contains(out, "Removed 0 containers") {
 		t.Errorf("unexpected output of a second purge: %s", out)
 	}
 	d.MustStart()

@@ -30,7 +30,7 @@ func TestTerminals(t *testing.T) {
 	in := func(args ...string) *e2e.Terminal { return e2e.RunInTerminal(t, 30, 90, append(args, api...)...) }
 
 	t.Run("exec", func(t *testing.T) {
-		p := e2e.RunInTerminal(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh")...)
+		p := e2e.RunInTerminal(t, 30, 90, append(append([]string{"task", "exec"}, api...), "-it", "plain", "--", "sh")...)
 		p.SendKeys("stty size; echo on $TERM.\n", "30 90\r\non vt102.")
 		p.Resize(41, 77)
 		// Keys may reach the shell before the resize signal does, so poll the terminal size.
@@ -45,7 +45,7 @@ func TestTerminals(t *testing.T) {
 		}
 	})
 	t.Run("a client that vanishes", func(t *testing.T) {
-		p := e2e.RunInTerminal(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh", "-c", "sleep 4323 & exec sleep 4324")...)
+		p := e2e.RunInTerminal(t, 30, 90, append(append([]string{"task", "exec"}, api...), "-it", "plain", "--", "sh", "-c", "sleep 4323 & exec sleep 4324")...)
 		e2e.Await(t, "the command's child processes to start", func() bool { return running("4323") && running("4324") })
 		if err := p.Cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
@@ -53,12 +53,12 @@ func TestTerminals(t *testing.T) {
 		e2e.Await(t, "the command's child processes to exit", func() bool { return !running("4323") && !running("4324") })
 	})
 	t.Run("attach", func(t *testing.T) {
-		p := in("attach", "-it", "shell")
+		p := in("task", "attach", "-it", "shell")
 		p.SendKeys("stty size\n", "30 90")
-		if other := in("attach", "-it", "shell"); other.Wait() == 0 || !strings.Contains(other.Screen(), "input is taken") {
+		if other := in("task", "attach", "-it", "shell"); other.Wait() == 0 || !strings.Contains(other.Screen(), "input is taken") {
 			t.Errorf("a second writer was not rejected: %s", other.Screen())
 		}
-		watches := e2e.StartCLI(t, append([]string{"attach", "shell"}, api...)...)
+		watches := e2e.StartCLI(t, append([]string{"task", "attach", "shell"}, api...)...)
 		e2e.Await(t, "the typed input to reach another client", func() bool {
 			p.SendKeys("echo bo''th\n", "both")
 			return strings.Contains(watches.Stdout.String(), "both")
@@ -68,7 +68,7 @@ func TestTerminals(t *testing.T) {
 		if code := p.Wait(); code != 0 {
 			t.Errorf("got exit code %d, want 0; screen: %q", code, p.Screen())
 		}
-		p = in("attach", "-it", "shell")
+		p = in("task", "attach", "-it", "shell")
 		p.SendKeys("kept=1$kept; echo kept is $kept.\n", "kept is 11.")
 		p.SendKeys("exit 5\n", "exit 5")
 		if code := p.Wait(); code != 5 {
@@ -83,10 +83,10 @@ func TestTerminals(t *testing.T) {
 			args []string
 			says string
 		}{
-			{[]string{"attach", "plain"}, "to follow its output"},
-			{[]string{"attach", "nobody"}, `no task "nobody" is known`},
-			{[]string{"attach", "-t", "plain"}, "-t requires -i"},
-			{[]string{"attach", "--detach-keys", "meta-x", "-it", "plain"}, "detach-keys"},
+			{[]string{"task", "attach", "plain"}, "to follow its output"},
+			{[]string{"task", "attach", "nobody"}, `no task "nobody" is known`},
+			{[]string{"task", "attach", "-t", "plain"}, "-t requires -i"},
+			{[]string{"task", "attach", "--detach-keys", "meta-x", "-it", "plain"}, "detach-keys"},
 		} {
 			if _, err := e2e.TryCLI(append(bad.args, api...)...); err == nil || !strings.Contains(err.Error(), bad.says) {
 				t.Errorf("%v: %v", bad.args, err)

@@ -52,7 +52,7 @@ func (f *fleet) diagnoseNodes() {
 // startForwarding runs a port-forward command on m, and returns its local address.
 func startForwarding(m *e2e.Machine, home string, args ...string) (address string, stop func()) {
 	m.T.Helper()
-	command := m.Command(m.Node.Dir, m.Node.Muster, append([]string{"port-forward"}, args...)...)
+	command := m.Command(m.Node.Dir, m.Node.Muster, append([]string{"task", "port-forward"}, args...)...)
 	command.Env, command.Stderr = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home), os.Stderr
 	out, err := command.StdoutPipe()
 	e2e.NoError(m.T, errors.Join(err, m.Do(command.Start)))
@@ -85,7 +85,7 @@ func awaitTCPEcho(m *e2e.Machine, address string) {
 func (f *fleet) forwardPorts() {
 	f.run("run", "--detach", "--name", "echo", "--node", "shop1", "--network", "muster", "--port", "echo=7000", "--shell",
 		"--", "echo started; exec busybox nc -ll -p 7000 -e cat")
-	f.mustPrint("echo is not running on shop2", "port-forward", "echo", "7000", "--node", "shop2")
+	f.mustPrint("echo is not running on shop2", "task", "port-forward", "echo", "7000", "--node", "shop2")
 	address, stop := startForwarding(f.laptop, filepath.Join(f.dir, "home"), "echo", "0:echo")
 	defer stop()
 	awaitTCPEcho(f.laptop, address)

@@ -64,7 +64,7 @@ func newFleet(t *testing.T) *fleet {
 	f.awaitOutput("Logged in", "login", "https://"+f.office.Address+":5050",
 		"--fingerprint", regexp.MustCompile(`sha256:\S+`).FindString(created),
 		"--token", regexp.MustCompile(`muster_\S+`).FindString(created))
-	f.awaitOutput("hq", "node", "agents") // creating a token needs a leader
+	f.awaitOutput("hq", "node", "resources") // creating a token needs a leader
 	for i, name := range []string{"shop1", "shop2"} {
 		router, err := hosts.Router(f.dir, name+"-nat", fmt.Sprintf("198.18.0.%d/24", i+2), "wan")
 		shop := f.powerOn(name, "192.168.1.10", "192.168.1.1", e2e.AdoptHost(t, router, err))
@@ -74,7 +74,7 @@ func newFleet(t *testing.T) *fleet {
 		shop.AsRoot("join", join.Token)
 		shop.Start()
 		f.shops = append(f.shops, shop)
-		f.awaitOutput(name, "node", "agents")
+		f.awaitOutput(name, "node", "resources")
 	}
 	return f
 }

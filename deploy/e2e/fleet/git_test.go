@@ -17,7 +17,7 @@ func (f *fleet) applyFromGit() {
 	before, after := filepath.Join(f.dir, "before"), filepath.Join(f.dir, "after")
 	differs := func(dir, want string) {
 		f.t.Helper()
-		out, err := f.try("diff", dir, "--prune")
+		out, err := f.try("apply", "--dry-run", dir, "--prune")
 		if e, ok := errors.AsType[*exec.ExitError](err); !ok || e.ExitCode() != 2 || !strings.Contains(out, want) {
 			f.t.Fatalf("got %q and %v, want %q and the exit status 2", out, err, want)
 		}
@@ -26,7 +26,7 @@ func (f *fleet) applyFromGit() {
 	differs(source, "+ job git.mail")
 	f.run("apply", source)
 	f.run("export", after)
-	f.run("diff", after, "--prune")
+	f.run("apply", "--dry-run", after, "--prune")
 	if _, err := f.try("export", after); err == nil {
 		f.t.Error("export has overwritten a directory")
 	}
@@ -35,19 +35,19 @@ func (f *fleet) applyFromGit() {
 	differs(before, "! service /git/db")
 	differs(after, "+ config /git/site")
 	f.run("apply", after, "--prune")
-	f.run("diff", source)
+	f.run("apply", "--dry-run", source)
 
 	shown := filepath.Join(f.dir, "shown.json")
 	e2e.NoError(f.t, os.WriteFile(shown, []byte(f.run("service", "show", "/git/db", "-o", "json")), 0o600))
-	f.awaitOutput("^no instances need", "service", "plan", shown)
+	f.awaitOutput("^no instances need", "service", "run", "--dry-run", shown)
 
 	edited := "name: /git/prices\ntext: |\n  milk 1.10\n  tea 2.75\n"
 	e2e.NoError(f.t, os.WriteFile(filepath.Join(after, "configs", "git.prices.yaml"), []byte(edited), 0o600))
 	differs(after, "text, from line 2:\n      - tea 2.50\n      + tea 2.75\n")
 	f.run("apply", after)
-	f.run("diff", after, "--prune")
+	f.run("apply", "--dry-run", after, "--prune")
 
 	f.run("service", "rm", "--wipe", "/git/db")
 	f.run("apply", before, "--prune", "--allow-mass-removal")
-	f.run("diff", before, "--prune")
+	f.run("apply", "--dry-run", before, "--prune")
 }

@@ -28,7 +28,7 @@ func (f *fleet) replaceMachine() {
 	logs(old, "failed to join the cluster; retrying")
 	text := token("token", "create", "--role", "worker", "--pool", "outlets", "--label", "shop=shop3")
 	e2e.NoError(f.t, os.WriteFile(tokenFile, []byte("\ufeff"+text+"\r\n"), 0o600))
-	f.awaitOutput("till-3", "node", "agents")
+	f.awaitOutput("till-3", "node", "resources")
 
 	var services []string
 	for _, s := range [][2]string{{"stock", "replicated"}, {"sales", "global"}, {"cache", "global"}} {
@@ -50,7 +50,7 @@ func (f *fleet) replaceMachine() {
 
 	old.StopDaemon()
 	f.run("node", "settings", "set", "shop3", "gc_delay=33h", "host_path_volumes="+shared,
-		"--node", "shop3", "--detach")
+		"--node", "shop3", "--wait=false")
 	spare := f.powerOn("spare", "192.168.1.31", "192.168.1.1", f.shops[0].Router)
 	replacement := token("node", "replace", "shop3", "--force") // skips the grace period
 	if _, err := spare.TryAsRoot("join", replacement, "--hostname", "spare"); err == nil {

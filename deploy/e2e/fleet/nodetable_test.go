@@ -30,9 +30,9 @@ func (f *fleet) findFailingShop() {
 	const id = "/retail/kiosk"
 	file := filepath.Join(f.dir, "kiosk.yaml")
 	e2e.NoError(f.t, os.WriteFile(file, []byte(kioskDefinition), 0o600))
-	f.run("service", "run", "--detach", file)
-	f.awaitOutput(`SERVICES\nshop2 .* shops +shop=shop2 .* \d+% +now +unhealthy: /retail/kiosk\n$`,
-		"node", "status", "--in-pool", "shops", "--health", "unhealthy")
+	f.run("service", "run", "--wait=false", file)
+	f.awaitOutput(`SERVICES\nshop2 .* \d+% +shops +shop=shop2 +unhealthy: /retail/kiosk\n$`,
+		"node", "list", "--in-pool", "shops", "--health", "unhealthy")
 	f.awaitOutput(`stdout\.1`, "service", "exec", id, "--node", "shop1", "--", "ls")
 	f.awaitOutput(`^shop1\S*  7\nshop1\S*  200000\n$`, "service", "logs", id, "--grep", "^(7|200000)$")
 	f.mustPrint(`(?s)^shop1\S*  hello\n.*shop2: the instance is not running.*1 of 2`,
@@ -51,18 +51,18 @@ func (f *fleet) findFailingShop() {
 		added := f.run("user", "add", group, "--role", "viewer", "--group", "/"+group)
 		token := regexp.MustCompile(`muster_\S+`).FindString(added)
 		f.env = []string{"MUSTER_TOKEN=" + token}
-		f.awaitOutput(want+"\n$", "node", "status", "--node", "shop2")
+		f.awaitOutput(want+"\n$", "node", "list", "--node", "shop2")
 		f.env = nil
 		f.run("user", "rm", group)
 	}
 
 	shop := f.shops[0]
-	f.awaitOutput(`%`, "node", "status", "--node", "shop1")
+	f.awaitOutput(`%`, "node", "list", "--node", "shop1")
 	shop.StopDaemon()
-	f.awaitOutput(`shop1 .* shop=shop1 .* \d+% +\S+ ago +unknown\n$`, "node", "status", "--state", "offline")
+	f.awaitOutput(`shop1 .* \d+% .* shop=shop1 +unknown .* \S+ ago .*\n$`, "node", "list", "-o", "wide", "--state", "offline")
 	f.mustPrint(`(?s)paper jam.*skipped 1 offline node \(shop1\)`, "service", "logs", id)
 	f.mustPrint("shop1.*: the node is offline", "service", "exec", id, "--all", "--", "true")
 	shop.StartDaemon(shop.Args...)
-	f.awaitOutput("shop1", "node", "status", "--service", id, "--health", "healthy")
+	f.awaitOutput("shop1", "node", "list", "--service", id, "--health", "healthy")
 	f.run("service", "rm", id)
 }

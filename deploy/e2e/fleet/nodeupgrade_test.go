@@ -49,9 +49,9 @@ func (f *fleet) upgradeNodes() {
 
 	tarball, version := releaseOf(f.t, e2e.OtherBinary(f.t))
 	f.run("upgrade", tarball, "--health-timeout", "5m")
-	f.awaitOutput(`(?s)complete(.*`+regexp.QuoteMeta(version)+` +upgraded){3}`, "upgrade", "status")
+	f.awaitOutput(`(?s)complete(.*`+regexp.QuoteMeta(version)+` +upgraded){3}`, "rollout", "status", "upgrade")
 	f.awaitOutput(`admin .*/muster/v1/upgrade`, "cluster", "audit")
-	f.run("upgrade", "cancel")
+	f.run("rollout", "cancel", "upgrade")
 }
 
 // tryRollout runs a command that waits for a rollout. That can exceed the time limit of other commands, because a node

@@ -29,7 +29,7 @@ func TestPromotedWorkersKeepTasksAndElectLeader_Long(t *testing.T) {
 	hq.Start()
 	f.awaitOutput("Logged in", "login", "https://"+hq.Address+":5050", "--fingerprint", find(`sha256:\S+`),
 		"--token", find(`muster_\S+`))
-	f.awaitOutput("hq", "node", "agents")
+	f.awaitOutput("hq", "node", "resources")
 
 	office := f.powerOn("office", "198.18.0.2", e2e.InternetGateway, nil)
 	office.AsRoot("join", find(`muster2-\S+`), "--role", "worker")
@@ -38,8 +38,8 @@ func TestPromotedWorkersKeepTasksAndElectLeader_Long(t *testing.T) {
 	shop := f.powerOn("shop", "192.168.1.10", "192.168.1.1", e2e.AdoptHost(t, router, err))
 	shop.AsRoot("join", find(`muster2-\S+`))
 	shop.Start()
-	f.awaitOutput("office", "node", "agents")
-	f.awaitOutput("shop", "node", "agents")
+	f.awaitOutput("office", "node", "resources")
+	f.awaitOutput("shop", "node", "resources")
 
 	file := filepath.Join(f.dir, "till.yaml")
 	definition := "{id: /till, cmd: exec sleep 1000, cpus: 0.1, mem: 32, constraints: [[hostname, IS, office]]}"
@@ -67,14 +67,14 @@ func TestPromotedWorkersKeepTasksAndElectLeader_Long(t *testing.T) {
 	}
 
 	e2e.Await(t, "a connection between the promoted nodes that does not need hq", func() bool {
-		out, _ := shop.TryAsRoot("node", "status", "-o", "json") // a failure has no output
+		out, _ := shop.TryAsRoot("status", "-o", "json") // a failure has no output
 		var view apitypes.NodesView
 		isDirect := func(n apitypes.NodeView) bool { return n.Name == "office" && n.Via == "direct" }
 		return json.Unmarshal(out, &view) == nil && slices.ContainsFunc(view.Nodes, isDirect)
 	})
 	hq.Node.Kill()
-	f.awaitOutput(`(office|shop) .* leader`, "node", "status")
-	if out := f.run("node", "status", "-o", "json"); strings.Contains(out, `"confined"`) {
+	f.awaitOutput(`(office|shop) .* leader`, "status")
+	if out := f.run("status", "-o", "json"); strings.Contains(out, `"confined"`) {
 		t.Errorf("a promoted node is still confined: %s", out)
 	}
 	f.awaitOutput("till", "task", "exec", "till", "--", "printenv", "MESOS_TASK_ID")

@@ -28,7 +28,7 @@ func TestDiagnosisThroughARelay(t *testing.T) {
 	hq := f.powerOn("hq", "198.18.0.1", e2e.InternetGateway, nil)
 	hq.AsRoot("init")
 	hq.Start("--voters", "1")
-	hq.AwaitOutput("node agents", e2e.AnyExit, "hq")
+	hq.AwaitOutput("node resources", e2e.AnyExit, "hq")
 	token := regexp.MustCompile(`muster_\S+`).Find(hq.AsRoot("user", "add", "ada", "--role", "admin"))
 	t.Setenv("MUSTER_TOKEN", string(token))
 	var nodes []*e2e.Site
@@ -44,7 +44,7 @@ func TestDiagnosisThroughARelay(t *testing.T) {
 	worker, gateway := nodes[0], nodes[1]
 	worker.AwaitOutput("node doctor gateway", e2e.AnyExit, "this node is a gateway")
 	worker.AwaitOutput("node logs gateway", e2e.AnyExit, "level=INFO")
-	worker.AwaitOutput("node status -o json", e2e.AnyExit, `"via": "relay"`)
+	worker.AwaitOutput("status -o json", e2e.AnyExit, `"via": "relay"`)
 	if got := worker.RunWithInput("typed\n", "node", "shell", "gateway", "--", "sh", "-c", "hostname; cat"); got != "gateway\ntyped\n" {
 		t.Errorf("the shell printed %q", got)
 	}
@@ -59,7 +59,7 @@ func TestDiagnosisThroughARelay(t *testing.T) {
 	awaitTCPEcho(gateway.Machine, address)
 
 	hq.RunWithInput(`{id: /pod, containers: [{name: a, resources: {cpus: 0.1, mem: 32},
-  exec: {command: {shell: "echo jammed; exit 3"}}}]}`, "service", "run", "--detach", "-")
+  exec: {command: {shell: "echo jammed; exit 3"}}}]}`, "service", "run", "--wait=false", "-")
 	gateway.AwaitOutput("task failures pod", e2e.AnyExit, "status 3")
 
 	terminal := worker.RunInTerminal("node", "shell", "gateway")
@@ -77,7 +77,7 @@ func startDiagnosisCluster(t *testing.T, role string, size int) []*e2e.Site {
 	hq := f.powerOn("hq", "198.18.0.1", e2e.InternetGateway, nil)
 	t.Setenv("MUSTER_TOKEN", string(regexp.MustCompile(`muster_\S+`).Find(hq.AsRoot("init", "--admin", "ada"))))
 	hq.Start()
-	hq.AwaitOutput("node agents", e2e.Succeeds, "hq")
+	hq.AwaitOutput("node resources", e2e.Succeeds, "hq")
 	nodes := []*e2e.Site{hq}
 	for i := 2; i <= size; i++ {
 		node := f.powerOn(fmt.Sprint("n", i), fmt.Sprint("198.18.0.", i), e2e.InternetGateway, nil)
@@ -85,7 +85,7 @@ func startDiagnosisCluster(t *testing.T, role string, size int) []*e2e.Site {
 		e2e.ParseJSON(t, hq.AsRoot("token", "create", "--role", role, "-o", "json"), &join)
 		node.AsRoot("join", join.Token)
 		node.Start("--node-shell")
-		hq.AwaitOutput("node agents", e2e.Succeeds, " "+node.Name+" ")
+		hq.AwaitOutput("node resources", e2e.Succeeds, " "+node.Name+" ")
 		nodes = append(nodes, node)
 	}
 	return nodes

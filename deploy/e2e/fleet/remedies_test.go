@@ -37,9 +37,9 @@ func TestRemediesEndTheirProblems(t *testing.T) {
 		f.run(append([]string{"service", "run", write("s.yaml", "{cpus: 0.05, mem: 32, "+fields+"}")}, flags...)...)
 	}
 
-	f.run("node", "settings", "skip", "--node", "shop1")
-	f.run("node", "settings", "set", "base", "--all", "host_path_volumes="+shared, "--detach")
-	f.awaitOutput(`(?s)(current.*){2}`, "node", "settings", "status")
+	f.run("rollout", "skip", "settings", "--node", "shop1")
+	f.run("node", "settings", "set", "base", "--all", "host_path_volumes="+shared, "--wait=false")
+	f.awaitOutput(`(?s)(current.*){2}`, "rollout", "status", "settings")
 	f.applyRemedy(f.awaitProblem(problems.SettingsNotApplied, "shop1"))
 
 	// These two problems take up to a minute to appear.
@@ -50,16 +50,16 @@ func TestRemediesEndTheirProblems(t *testing.T) {
 		container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 10}}]}`)
 	e2e.NoError(t, os.RemoveAll(backups))
 	write("backups", "not a directory")
-	deploy(`id: /site, cmd: sleep 1000, expose: [{host: shop.test}]`, "--detach")
+	deploy(`id: /site, cmd: sleep 1000, expose: [{host: shop.test}]`, "--wait=false")
 
 	const volumes = "volumes: [{containerPath: shared, hostPath: DIR, mode: RW}]"
 	deploy(`id: /web, cmd: sleep 1000`)
-	deploy(`id: /web, cmd: exit 3`, "--detach")
-	deploy(`id: /mail, cmd: "test -e shared/mail && sleep 1000", backoffSeconds: 300, container: {`+volumes+"}", "--detach")
+	deploy(`id: /web, cmd: exit 3`, "--wait=false")
+	deploy(`id: /mail, cmd: "test -e shared/mail && sleep 1000", backoffSeconds: 300, container: {`+volumes+"}", "--wait=false")
 	deploy(`id: /till, cmd: "(mkdir shared/first || test -e shared/till) && touch ok; sleep 1000",
 		healthChecks: [{protocol: COMMAND, command: {value: test -e ok}, delaySeconds: 1, gracePeriodSeconds: 0,
 			intervalSeconds: 6, timeoutSeconds: 5, maxConsecutiveFailures: 1000}],
-		mode: global, pools: [shops], container: {`+volumes+"}", "--detach")
+		mode: global, pools: [shops], container: {`+volumes+"}", "--wait=false")
 	f.run("job", "run", write("j.yaml", `{id: report, run: {cmd: test -e shared/report, cpus: 0.05, mem: 32, `+volumes+"}}"))
 	f.run("job", "start", "report")
 
@@ -72,7 +72,7 @@ func TestRemediesEndTheirProblems(t *testing.T) {
 	repair(f.awaitProblem(problems.JobFailed, "report"))
 
 	f.run("role", "quota", "set", "batch", "--limit", "cpus:0.02")
-	deploy(`id: /batch, cmd: sleep 1000, role: batch`, "--detach")
+	deploy(`id: /batch, cmd: sleep 1000, role: batch`, "--wait=false")
 	f.awaitOutput("the quota of role batch has 0.02 left", "service", "show", "/batch")
 	f.run("framework", "explain", "marathon")
 	f.run("service", "rm", "/batch")

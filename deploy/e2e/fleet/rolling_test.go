@@ -37,7 +37,7 @@ func upgradeOneByOne(t *testing.T, c *e2e.Cluster) {
 			running = append(running, stays...)
 			f.AwaitState(mesos.TaskState_TASK_FINISHED, f.Launch(d.IP, fmt.Sprintf("ends-%d-%d", step, i), 1, "true")...)
 			weight := fmt.Sprintf("%d.5", 1+3*step+i)
-			d.CLI("weight", "set", "web", weight, "--api", d.API())
+			d.CLI("role", "weight", "set", "web", weight, "--api", d.API())
 			for _, other := range c.Nodes {
 				e2e.Await(t, other.Name+" to know the weight set at "+d.Name, func() bool {
 					var roles struct {

@@ -53,7 +53,7 @@ func (f *fleet) rollOutBySite() {
 	untouched := awaitVersion("shop1", 1)
 	awaitVersion("shop2", 1)
 	f.awaitOutput("shop1 key-shop1 low", "service", "logs", id)
-	fails(" on shop2", "exec", id, "--", "true")
+	fails(" on shop2", "task", "exec", id, "--", "true")
 	fails("in use", "secret", "rm", "/retail/key-shop1")
 	f.awaitOutput("locality excludes", "network", "check", "hq", id)
 

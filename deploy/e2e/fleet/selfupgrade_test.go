@@ -275,7 +275,7 @@ func (c *upgradeCluster) cutPowerAtEachStep(programs ...string) {
 		} {
 			tarball, version := releaseOf(c.t, programs[i%2])
 			began := time.Now()
-			c.nodes[0].AsRoot("upgrade", tarball, "--node", l.Name, "--no-wait")
+			c.nodes[0].AsRoot("upgrade", tarball, "--node", l.Name, "--wait=false")
 			reached, polls := false, 0
 			e2e.AwaitFor(c.t, 10*time.Minute, "the step "+step.name, func() bool {
 				reached, polls = wasWritten(filepath.Join(l.Node.Dir, step.file), step.content, began), polls+1
@@ -287,7 +287,7 @@ func (c *upgradeCluster) cutPowerAtEachStep(programs ...string) {
 			c.boot(l)
 			l.StartDaemon(l.Args...)
 			e2e.AwaitFor(c.t, 10*time.Minute, l.Name+" to run "+version, func() bool {
-				c.runRollout("upgrade", "status", "--wait")
+				c.runRollout("rollout", "status", "upgrade", "--wait")
 				return c.status().State == waves.Complete && strings.Contains(l.HTTPGet("/version"), version)
 			})
 			c.awaitHealthy("")

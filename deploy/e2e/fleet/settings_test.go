@@ -36,21 +36,21 @@ func (f *fleet) changeSettings() {
 	expectError("unknown setting", "node", "settings", "set", "early", "--all", "atributes=till:v2")
 	// The daemon cannot start, because its API has this port.
 	expectError("returned to its previous settings", "node", "settings", "set", "early", "--in-pool", "shops", "mesh_port=5050")
-	f.awaitOutput(`shop1 +failed(?s:.*)shop2 +pending`, "node", "settings", "status")
+	f.awaitOutput(`shop1 +failed(?s:.*)shop2 +pending`, "rollout", "status", "settings")
 	f.run("node", "settings", "rm", "early")
 
 	f.run("node", "settings", "set", "early", "--with-label", "stage=early", "attributes=till:second-generation", "resources=scanners:3",
 		"privileged_roles=printers")
-	f.awaitOutput("printers", "node", "agents", "-o", "json")
+	f.awaitOutput("printers", "node", "list", "-o", "json")
 	f.awaitOutput(`till:second-generation +profile early`, "node", "show", "shop1")
-	f.awaitOutput(`(?s)scanners.*second-generation|second-generation.*scanners`, "node", "agents", "-o", "json")
+	f.awaitOutput(`(?s)scanners.*second-generation|second-generation.*scanners`, "node", "list", "-o", "json")
 	f.awaitOutput(regexp.QuoteMeta(task), identify...)
 	f.run("service", "rm", "early")
 	f.run("node", "accept", "--resources", "shop1")
 	f.run("node", "settings", "set", "early", "gc_delay=2d") // the node registers with the profile's values
 	f.run("node", "settings", "rm", "early")
 	e2e.Await(f.t, "shop1 to register without the profile's attribute", func() bool {
-		out := f.run("node", "agents", "-o", "json")
+		out := f.run("node", "list", "-o", "json")
 		return strings.Contains(out, "shop1") && !strings.Contains(out, "second-generation")
 	})
 	f.run("node", "set", "--all", "--remove-label", "stage")

@@ -36,7 +36,7 @@ func TestStoredSettingsReachVotersAndRevertOnLostContact_Long(t *testing.T) {
 	shop := f.powerOn("shop", "192.168.1.10", "192.168.1.1", router)
 	shop.AsRoot("join", created.Token, "--role", "worker", "--http-proxy", "http://"+e2e.InternetGateway+":3128")
 	shop.Start()
-	f.awaitOutput(`(?s) voter .* voter `, "node", "status")
+	f.awaitOutput(`(?s) voter .* voter `, "status")
 	f.run("node", "set", "--node", "shop", "--pool", "shops")
 	file := filepath.Join(f.dir, "till.yaml")
 	e2e.NoError(t, os.WriteFile(file, []byte("{id: /till, cmd: sleep 1000, cpus: 0.1, mem: 32, pools: [shops]}"), 0o644))
@@ -45,7 +45,7 @@ func TestStoredSettingsReachVotersAndRevertOnLostContact_Long(t *testing.T) {
 	task := f.run(identify...)
 
 	t.Log(f.run("node", "settings", "set", "base", "--all", "gc_delay=2d"))
-	f.awaitOutput(`(?s)(current.*){4}complete`, "node", "settings", "status")
+	f.awaitOutput(`(?s)(current.*){4}complete`, "rollout", "status", "settings")
 
 	out, err := f.try("node", "settings", "set", "edge", "--node", "shop", "ingress=true", "ingress_listen=192.168.1.77")
 	if err == nil || !strings.Contains(out, "its ingress cannot listen") {

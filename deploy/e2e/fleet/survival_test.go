@@ -223,7 +223,7 @@ func (c *survivalCluster) awaitNodeStates() {
 	err := testbed.Await(c.t.Context(), fmt.Sprint("the nodes ", want), func() bool {
 		var err error
 		var members testbed.Members
-		out, err = c.laptop.shell("muster nodes -o json")
+		out, err = c.laptop.shell("muster status -o json")
 		if err != nil || json.Unmarshal([]byte(out), &members) != nil {
 			return false
 		}

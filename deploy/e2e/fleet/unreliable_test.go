@@ -30,7 +30,7 @@ func TestUpgradeCompletesWithUnreliableNodes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "till.yaml")
 	e2e.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{id: /till, mode: global, cpus: 0.01, mem: 32, cmd: exit 1,
 		constraints: [[hostname, LIKE, "%s|%s"]]}`, c.nodes[2].Name, c.nodes[c.size-1].Name), 0o644))
-	first.AsRoot("service", "run", file, "--detach")
+	first.AsRoot("service", "run", file, "--wait=false")
 	first.AwaitOutput("status", e2e.AnyExit, "/till", "crash")
 	for _, l := range offline {
 		setUplink(l, false)
@@ -44,7 +44,7 @@ func TestUpgradeCompletesWithUnreliableNodes(t *testing.T) {
 	}
 
 	tarball, version := releaseOf(t, other)
-	first.AsRoot("upgrade", tarball, "--no-wait")
+	first.AsRoot("upgrade", tarball, "--wait=false")
 	c.awaitUpgrade("all but the offline nodes", func(s release.Status) bool {
 		return s.Count(release.Upgraded) == c.size-tenth
 	})

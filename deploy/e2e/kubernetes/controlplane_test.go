@@ -28,7 +28,7 @@ func TestKubernetesControlPlaneWithThreeMembers(t *testing.T) {
 		{"lost machine", kubernetesTest.checkLostMember},
 		{"upgrade", kubernetesTest.checkControlPlaneUpgrade},
 		{"objects are kept", func(k kubernetesTest) { k.awaitOutput("kept", k.Kubectl, "get", "secrets") }},
-		{"removal", func(k kubernetesTest) { k.run(k.Muster, "kubernetes", "delete", "--yes") }},
+		{"removal", func(k kubernetesTest) { k.run(k.Muster, "kubernetes", "rm", "--yes") }},
 	})
 }
 
@@ -49,7 +49,7 @@ func (k kubernetesTest) checkLostMember() {
 	k.awaitOutput("this is survivor", k.Kubectl, "logs", "survivor")
 	k.t.Logf("first new pod after %v", time.Since(began))
 	k.awaitOutput("degraded", k.Muster, "kubernetes", "list")
-	k.t.Log(k.run(k.Muster, "kubernetes", "status"))
+	k.t.Log(k.run(k.Muster, "kubernetes", "show"))
 
 	k.reconnect(lost)
 	k.awaitOutput("ready", k.Muster, "kubernetes", "list")
@@ -77,7 +77,7 @@ func (k kubernetesTest) checkControlPlaneUpgrade() {
 		"sh", "-c", "trap exit TERM; echo running; sleep 9999 & wait")
 	k.awaitOutput("running", k.Kubectl, "logs", "deployment/app")
 	k.upgrade()
-	if status := k.run(k.Muster, "kubernetes", "status", "-o", "json"); strings.Contains(status, k.oldImage()) {
+	if status := k.run(k.Muster, "kubernetes", "show", "-o", "json"); strings.Contains(status, k.oldImage()) {
 		k.t.Errorf("the old image is still in use: %s", status)
 	}
 	k.awaitOutput("running", k.Kubectl, "logs", "deployment/app")
@@ -118,12 +118,12 @@ func TestKubernetesUpgradeReplacesAnUnreachableNodeLater(t *testing.T) {
 	k.awaitOutput("this is remote", k.Kubectl, "logs", "remote")
 
 	k.disconnect(remote)
-	k.awaitOutput("unreachable", k.Muster, "kubernetes", "status")
+	k.awaitOutput("unreachable", k.Muster, "kubernetes", "show")
 	t.Log(k.upgrade())
-	k.awaitOutput(old, k.Muster, "kubernetes", "status", "-o", "json")
+	k.awaitOutput(old, k.Muster, "kubernetes", "show", "-o", "json")
 
 	k.reconnect(remote)
-	k.awaitCommand("only the new image", k.Muster, []string{"kubernetes", "status", "-o", "json"},
+	k.awaitCommand("only the new image", k.Muster, []string{"kubernetes", "show", "-o", "json"},
 		func(status string) bool { return !strings.Contains(status, old) })
 	k.apply(webPod("later", remote.Name, "10m"))
 	k.awaitOutput("this is later", k.Kubectl, "logs", "later")
@@ -145,12 +145,12 @@ func TestKubernetesControlPlaneIsRestoredFromABackup(t *testing.T) {
 	k.run(k.Muster, "service", "scale", group+"scheduler", "0")
 	k.run(k.Muster, "service", "scale", group+"api", "0")
 	k.run(k.Muster, "volume", "restore", group+"etcd", backup)
-	k.run(k.Muster, "stop", k.taskID("node.node1"))
+	k.run(k.Muster, "task", "stop", k.taskID("node.node1"))
 	for _, component := range []string{"api", "controller-manager", "scheduler"} {
 		k.run(k.Muster, "service", "scale", group+component, "1")
 	}
 	k.awaitOutput("2 /data/starts", k.Kubectl, "logs", "db-0")
-	k.run(k.Muster, "kubernetes", "delete", "--yes") // with etcd's previous volume still retained
+	k.run(k.Muster, "kubernetes", "rm", "--yes") // with etcd's previous volume still retained
 }
 
 // The test omits kube-controller-manager and kube-scheduler, because they check their certificates every five minutes.

@@ -39,9 +39,9 @@ func (k kubernetesTest) checkResize() {
 			`{"spec":{"containers":[{"name":"web","resources":{"requests":{"cpu":"`+cpus+`"}}}]}}`)
 		return err
 	}
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:0.5")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:0.5")
 	k.check(resize("270m")) // only the difference fits
-	k.awaitOutput("cpus:0.17", k.Muster, "tasks")
+	k.awaitOutput("cpus:0.17", k.Muster, "task", "list")
 	k.check(resize("900m"))
 	k.awaitOutput("the pod keeps cpus:0.27", k.Kubectl, "events", "--for=pod/bystander")
 	k.awaitField("270m", "pod/bystander", ".status.containerStatuses[0].allocatedResources.cpu")
@@ -55,7 +55,7 @@ func (k kubernetesTest) checkResize() {
 	k.awaitOutput("muster has not offered cpus:0.5", k.Kubectl, "events", "--for=pod/bound")
 	k.run(k.Kubectl, "delete", "pod/waiting")
 	k.awaitField("270m", "pod/bystander", ".spec.containers[0].resources.requests.cpu")
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:4")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:4")
 }
 
 func (k kubernetesTest) checkGuaranteedResize() {
@@ -69,7 +69,7 @@ spec:
   containers: [{name: a, command: [sleep, 1d], %[1]s}, {name: b, command: [sleep, 1d], %[1]s}]
 `, `image: "`+fixture.Busybox+`", resources: {limits: {cpu: 200m, memory: 32Mi}}`))
 	k.awaitField("Running", "pod/fixed", ".status.phase")
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "mem:800")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "mem:800")
 	k.run(k.Kubectl, "patch", "pod/fixed", "--subresource=resize", "-p",
 		`{"spec":{"containers":[{"name":"a","resources":{"requests":{"memory":"1Gi"},"limits":{"memory":"1Gi"}}}]}}`)
 	k.awaitOutput("ResizeReverted", k.Kubectl, "events", "--for=pod/fixed")
@@ -128,13 +128,13 @@ func (k kubernetesTest) checkDrainOrder() {
 	k.run(k.Kubectl, "create", "pdb", "shop", "--selector=app=shop", "--min-available=2")
 	k.awaitField("3", "pdb/shop", ".status.currentHealthy")
 	k.run(k.Kubectl, "uncordon", "node2")
-	k.run(k.Muster, "drain", "node1")
-	k.awaitCommand("no node on node1", k.Muster, []string{"tasks"}, func(out string) bool {
+	k.run(k.Muster, "node", "drain", "node1")
+	k.awaitCommand("no node on node1", k.Muster, []string{"task", "list"}, func(out string) bool {
 		return !strings.Contains(out, "node.node1")
 	})
 	k.awaitOutput("etcd: waiting for node node1", k.Muster, "kubernetes", "show")
 	k.t.Log(k.run(k.Muster, "kubernetes", "show"))
-	tasks := k.run(k.Muster, "tasks")
+	tasks := k.run(k.Muster, "task", "list")
 	if moved := regexp.MustCompile(`pod.default_shop.*RUNNING +node2`).FindAllString(tasks, -1); len(moved) != 3 {
 		k.t.Errorf("%d pods had moved when etcd stopped, want 3:\n%s", len(moved), tasks)
 	}

@@ -81,14 +81,14 @@ spec:
 }
 
 func (k kubernetesTest) ctrOnNode2(args ...string) []string {
-	return append([]string{"exec", k.taskID("node.node2"), "--", "ctr", "--namespace=k8s.io"}, args...)
+	return append([]string{"task", "exec", k.taskID("node.node2"), "--", "ctr", "--namespace=k8s.io"}, args...)
 }
 
 // awaitBarePod waits for a history of starts (S) and SIGTERMs (T).
 func (k kubernetesTest) awaitBarePod(history string) {
 	k.awaitCommand(history, k.Kubectl, []string{"exec", "bare", "--", "cat", "/a/f", "/b/f"},
 		func(out string) bool { return out == history+history })
-	k.awaitOutput("pod.default_bare", k.Muster, "tasks")
+	k.awaitOutput("pod.default_bare", k.Muster, "task", "list")
 	k.awaitField("True", "pod/bare", `.status.conditions[?(@.type=="Ready")].status`)
 	k.awaitNodeSettings()
 }
@@ -112,7 +112,7 @@ func (k kubernetesTest) checkPowerCut() {
 }
 
 func (k kubernetesTest) checkGracefulRestart() {
-	k.run(k.Muster, "stop", k.taskID("node.node2"))
+	k.run(k.Muster, "task", "stop", k.taskID("node.node2"))
 	k.awaitBarePod("SSTS")
 	k.checkLogsAndImages()
 }
@@ -153,7 +153,7 @@ func (k kubernetesTest) checkStateRemoval() {
 	if list := k.run(k.Muster, "volume", "list"); strings.Count(list, "node-state-") != len(k.Machines) {
 		k.t.Errorf("got these volumes, want the state of each node:\n%s", list)
 	}
-	k.run(k.Muster, "kubernetes", "delete", "--yes")
+	k.run(k.Muster, "kubernetes", "rm", "--yes")
 	for _, m := range k.Machines {
 		e2e.Await(k.t, "the state's removal", func() bool { return len(nodeStateFiles(m, "")) == 0 })
 	}

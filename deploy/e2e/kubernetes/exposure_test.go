@@ -88,7 +88,7 @@ func (k kubernetesTest) checkPublishedPorts() {
 	}
 	k.awaitOutput("<198.18.0.1>", k.Kubectl, "get", "service", "lb", statusAddresses)
 	k.awaitOutput("<198.18.0.2>", k.Kubectl, "get", "service", "local", statusAddresses)
-	k.awaitOutput("this is two", k.Muster, "exec", "/kubernetes/default/scheduler", "--",
+	k.awaitOutput("this is two", k.Muster, "task", "exec", "/kubernetes/default/scheduler", "--",
 		"sh", "-c", requestScript("http://lb.default.kubernetes-default.l4lb.thisdcos.directory:8088"))
 }
 
@@ -105,7 +105,7 @@ func (k kubernetesTest) checkIngressObject() {
 func (k kubernetesTest) checkPortConflict() {
 	k.run(k.Kubectl, "create", "service", "loadbalancer", "ssh", "--tcp=22")
 	k.awaitOutput("NotExposed", k.Kubectl, "describe", "service", "ssh")
-	k.awaitOutput("port 22 is closed", k.Muster, "kubernetes", "status")
+	k.awaitOutput("port 22 is closed", k.Muster, "kubernetes", "show")
 	k.run(k.Kubectl, "delete", "service", "ssh")
 	if _, err := k.Muster(k.t.Context(), "kubernetes", "upgrade", "--publish=8088"); !strings.Contains(fmt.Sprint(err), "uses it") {
 		k.t.Errorf("a service took the port of a LoadBalancer: %v", err)
@@ -159,7 +159,7 @@ func (k kubernetesTest) checkExposureDuringOutage() {
 	_, err := k.AwaitLeader(k.t.Context())
 	k.check(err)
 	awaitTraffic()
-	k.run(k.Muster, "kubernetes", "upgrade", "--expose=none", "--detach")
+	k.run(k.Muster, "kubernetes", "upgrade", "--expose=none", "--wait=false")
 	k.awaitOutput("exit status 7", k.curlFromOutside, "198.18.0.1:8088") // connection refused
 }
 

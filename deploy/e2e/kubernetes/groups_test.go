@@ -176,12 +176,12 @@ func (k kubernetesTest) checkGroupIsolation() {
 	k.run(k.asTeam("shop"), "create", "-f", k.file(
 		`{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: open}, spec: {ingress: [{}]}}`))
 	pod := "http://" + k.run(k.asTeam("shop"), "get", "pod", "shop", "-o", "jsonpath={.status.podIP}") + ":8080"
-	k.awaitOutput("this is shop", k.Muster, "exec", "shop/db", "--", "sh", "-c", requestScript(pod))
+	k.awaitOutput("this is shop", k.Muster, "task", "exec", "shop/db", "--", "sh", "-c", requestScript(pod))
 	k.awaitFromPod("shop", "http://db.shop.muster:8080", "this is shop db")
 	k.awaitFromPod("shop", "http://bank.bank", "this is bank")
 	k.awaitFromPod("bank", "http://db.bank.muster:8080", "this is bank db")
 	for _, out := range []string{
-		k.run(k.Muster, "exec", "bank/db", "--", "sh", "-c", requestScript(pod)),
+		k.run(k.Muster, "task", "exec", "bank/db", "--", "sh", "-c", requestScript(pod)),
 		k.run(k.asTeam("bank"), "exec", "bank", "--", "sh", "-c", requestScript("http://shop.shop")),
 		k.run(k.asTeam("bank"), "exec", "bank", "--", "sh", "-c", requestScript("http://db.shop.muster:8080")),
 	} {
@@ -224,7 +224,7 @@ func (k kubernetesTest) checkGroupQuota() {
 	k.run(k.Muster, "service", "scale", "/shop/db", "0")
 	k.awaitOutput("this is large", shop, "logs", "large")
 
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:2", "--force")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:2", "--force")
 	k.awaitOutput("100m", k.Kubectl, "run", "p", "--dry-run=server", "--image=i", "-o", "jsonpath={..requests.cpu}")
 }
 

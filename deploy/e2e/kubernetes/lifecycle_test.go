@@ -69,7 +69,7 @@ func (k kubernetesTest) startWebPods() {
 func (k kubernetesTest) awaitWebPods() {
 	for _, pod := range []string{"one", "two"} {
 		k.awaitOutput("this is "+pod, k.Kubectl, "logs", pod)
-		k.awaitOutput("pod.default_"+pod, k.Muster, "tasks")
+		k.awaitOutput("pod.default_"+pod, k.Muster, "task", "list")
 	}
 }
 
@@ -121,14 +121,14 @@ func (k kubernetesTest) checkResizedLimit() {
 }
 
 func (k kubernetesTest) checkQuota() {
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:0.3", "--force")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:0.3", "--force")
 	k.apply(webPod("large", "node2", "400m"))
 	k.awaitOutput("muster", k.Kubectl, "get", "pod", "large", "-o", "jsonpath={.status.conditions[*].message}")
 	if node := k.run(k.Kubectl, "get", "pod", "large", "-o", "jsonpath={.spec.nodeName}"); node != "" {
 		k.t.Fatalf("a pod that exceeds the quota was bound to %s", node)
 	}
-	k.awaitOutput("quota limit of role kubernetes", k.Muster, "explain", "kubernetes-default")
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:1", "--force")
+	k.awaitOutput("quota limit of role kubernetes", k.Muster, "framework", "explain", "kubernetes-default")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:1", "--force")
 	k.awaitOutput("this is large", k.Kubectl, "logs", "large")
 }
 
@@ -185,9 +185,9 @@ func (k kubernetesTest) checkRemoval() {
 	if len(podCgroups(uids)) == 0 {
 		k.t.Fatal("found no cgroups of the running pods")
 	}
-	k.run(k.Muster, "kubernetes", "delete", "--yes")
+	k.run(k.Muster, "kubernetes", "rm", "--yes")
 	e2e.Await(k.t, "the pods' cgroups to be removed", func() bool { return len(podCgroups(uids)) == 0 })
-	for _, list := range []string{"tasks", "frameworks", "service list", "resources node1", "resources node2"} {
+	for _, list := range []string{"task list", "framework list", "service list", "node resources node1", "node resources node2"} {
 		k.awaitCommand("nothing of Kubernetes", k.Muster, strings.Fields(list), func(out string) bool {
 			return !strings.Contains(out, "kubernetes")
 		})

@@ -93,7 +93,7 @@ func (k kubernetesTest) checkAutoscaler() {
 }
 
 func (k kubernetesTest) awaitBusyTasks(count int) {
-	k.awaitCommand("a task for each replica", k.Muster, []string{"tasks"}, func(out string) bool {
+	k.awaitCommand("a task for each replica", k.Muster, []string{"task", "list"}, func(out string) bool {
 		return strings.Count(out, "pod.default_busy") == count
 	})
 }

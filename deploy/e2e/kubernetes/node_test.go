@@ -45,7 +45,7 @@ func (k kubernetesTest) checkKillWithoutAPIServer() {
 	k.awaitOutput("this is victim", k.Kubectl, "logs", "victim")
 	k.run(k.Muster, k.onNode("nft 'table ip cut { chain out { type filter hook output priority 0; "+
 		"tcp dport 6443 drop; }; chain in { type filter hook input priority 0; tcp sport 6443 drop; }; }'")...)
-	k.run(k.Muster, "stop", k.taskID("pod.default_victim"))
+	k.run(k.Muster, "task", "stop", k.taskID("pod.default_victim"))
 	k.awaitOutput("victim", k.Muster, k.onNode("grep CreatePodSandbox $MESOS_SANDBOX/kubelet.log")...)
 	if pids := strings.Fields(k.run(k.Muster, k.onNode("pidof httpd")...)); len(pids) != 2 {
 		k.t.Errorf("%d web servers run after the kubelet tried to restart the killed pod, want 2", len(pids))
@@ -55,7 +55,7 @@ func (k kubernetesTest) checkKillWithoutAPIServer() {
 }
 
 func (k kubernetesTest) checkStoppedNode() {
-	k.run(k.Muster, "stop", k.taskID("node.node1"))
+	k.run(k.Muster, "task", "stop", k.taskID("node.node1"))
 	k.awaitField("Failed", "pod/bystander", ".status.phase") // its restartPolicy is Never
 	k.apply(webPod("next", "node1", "10m"))
 	k.awaitResponse("next", "http://next.default", "this is next")
@@ -63,9 +63,9 @@ func (k kubernetesTest) checkStoppedNode() {
 
 // onNode returns the muster arguments that run a script in the container of the Kubernetes node.
 func (k kubernetesTest) onNode(script string) []string {
-	return []string{"exec", k.taskID("node.node1"), "--", "sh", "-c", script}
+	return []string{"task", "exec", k.taskID("node.node1"), "--", "sh", "-c", script}
 }
 
 func (k kubernetesTest) taskID(prefix string) string {
-	return regexp.MustCompile(regexp.QuoteMeta(prefix) + `\.\w+`).FindString(k.run(k.Muster, "tasks"))
+	return regexp.MustCompile(regexp.QuoteMeta(prefix) + `\.\w+`).FindString(k.run(k.Muster, "task", "list"))
 }

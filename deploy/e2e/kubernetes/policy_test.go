@@ -32,7 +32,7 @@ func TestKubernetesPoliciesInSecuredCluster(t *testing.T) {
 func (k kubernetesTest) checkIngressPolicy() {
 	k.awaitResponse("near", "http://two", "this is two")
 	direct := "http://" + k.run(k.Kubectl, "get", "pod", "two", "-o", "jsonpath={.status.podIP}") + ":8080"
-	fromTask := []string{"exec", "outside", "--", "sh", "-c", requestScript(direct)}
+	fromTask := []string{"task", "exec", "outside", "--", "sh", "-c", requestScript(direct)}
 	k.awaitOutput("this is two", k.Muster, fromTask...)
 
 	k.checkNetworkPolicy()
@@ -53,7 +53,7 @@ func (k kubernetesTest) checkEgressPolicy() {
 func (k kubernetesTest) checkPolicyWarning() {
 	k.run(k.Kubectl, "wait", "nodes", "--all", "--for=condition=NetworkPolicyUnavailable=False")
 	k.run(k.Kubectl, "expose", "pod", "two", "--name=exposed", "--type=NodePort", "--port=8080")
-	k.awaitCommand("a warning and no problem", k.Muster, []string{"kubernetes", "status"}, func(out string) bool {
+	k.awaitCommand("a warning and no problem", k.Muster, []string{"kubernetes", "show"}, func(out string) bool {
 		return strings.Contains(out, "external clients of Service exposed") && !strings.Contains(out, "Problem:")
 	})
 }

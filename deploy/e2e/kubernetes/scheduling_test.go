@@ -81,7 +81,7 @@ func (k kubernetesTest) awaitField(want, object, path string) {
 func (k kubernetesTest) awaitNoReservations() {
 	k.t.Helper()
 	for _, node := range []string{"node1", "node2"} {
-		k.awaitCommand("no volume", k.Muster, []string{"resources", node}, func(out string) bool {
+		k.awaitCommand("no volume", k.Muster, []string{"node", "resources", node}, func(out string) bool {
 			return !strings.Contains(out, "pvc-")
 		})
 	}
@@ -91,10 +91,10 @@ func (k kubernetesTest) checkClaim() {
 	k.apply(startCounter)
 	k.awaitOutput("1 /data/starts", k.Kubectl, "logs", "db-0")
 	node := k.run(k.Kubectl, "get", "pod", "db-0", "-o", "jsonpath={.spec.nodeName}")
-	k.awaitOutput("pvc-", k.Muster, "resources", node)
-	k.run(k.Muster, "stop", "default/db-0")
+	k.awaitOutput("pvc-", k.Muster, "node", "resources", node)
+	k.run(k.Muster, "task", "stop", "default/db-0")
 	k.awaitOutput("2 /data/starts", k.Kubectl, "logs", "db-0")
-	k.run(k.Muster, "stop", k.taskID("node."+node))
+	k.run(k.Muster, "task", "stop", k.taskID("node."+node))
 	k.awaitOutput("3 /data/starts", k.Kubectl, "logs", "db-0")
 	k.run(k.Kubectl, "delete", "statefulset/db", "pvc/data-db-0")
 	k.awaitField("[]", "pv", ".items")
@@ -110,7 +110,7 @@ func (k kubernetesTest) checkNodePort() {
 }
 
 func (k kubernetesTest) checkPreemption() {
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:0.85")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:0.85")
 	k.apply(sleeperDeployment("batch", 3, "300m"))
 	k.awaitField("2", "deployment/batch", ".status.readyReplicas")
 	k.run(k.Kubectl, "create", "priorityclass", "urgent", "--value=1000")
@@ -123,24 +123,24 @@ func (k kubernetesTest) checkPreemption() {
 func (k kubernetesTest) checkBypass() {
 	bound := "nodeName: " + k.run(k.Kubectl, "get", "pod", "urgent", "-o", "jsonpath={.spec.nodeName}")
 	k.apply(sleeperPod("small", "10m", bound) + sleeperPod("large", "500m", bound))
-	k.awaitOutput("pod.default_small", k.Muster, "tasks")
+	k.awaitOutput("pod.default_small", k.Muster, "task", "list")
 	k.awaitOutput("muster has not offered cpus:0.5", k.Kubectl, "events", "--for=pod/large")
 	k.run(k.Kubectl, "wait", "--for=delete", "pod/large")
 	k.awaitField("Running", "pod/small", ".status.phase")
 	k.run(k.Kubectl, "delete", "deployment/batch", "pod/urgent", "pod/small")
-	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:4")
+	k.run(k.Muster, "role", "quota", "set", "kubernetes", "--limit", "cpus:4")
 }
 
 func (k kubernetesTest) checkDisruptionBudget() {
 	node := "node1" // not the machine of etcd, which has only one member
-	if regexp.MustCompile(`etcd.*node1`).MatchString(k.run(k.Muster, "tasks")) {
+	if regexp.MustCompile(`etcd.*node1`).MatchString(k.run(k.Muster, "task", "list")) {
 		node = "node2"
 	}
 	k.apply(sleeperPod("guarded", "10m", "nodeSelector: {kubernetes.io/hostname: "+node+"}"))
 	k.run(k.Kubectl, "label", "pod/guarded", "app=guarded")
 	k.run(k.Kubectl, "create", "pdb", "guarded", "--selector=app=guarded", "--min-available=1")
 	k.awaitField("1", "pdb/guarded", ".status.currentHealthy")
-	k.run(k.Muster, "drain", node)
+	k.run(k.Muster, "node", "drain", node)
 	k.awaitOutput("disruption budget", k.Kubectl, "events", "--for=pod/guarded")
 	k.awaitField("true", "node/"+node, ".spec.unschedulable")
 	k.awaitField("", "pod/guarded", ".metadata.deletionTimestamp")
@@ -156,6 +156,6 @@ func (k kubernetesTest) checkScaleToZero() {
 }
 
 func (k kubernetesTest) checkDeletionWithVolume() {
-	k.run(k.Muster, "kubernetes", "delete", "--yes")
+	k.run(k.Muster, "kubernetes", "rm", "--yes")
 	k.awaitNoReservations()
 }

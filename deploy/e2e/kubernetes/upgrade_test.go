@@ -35,7 +35,7 @@ func TestKubernetesOfLastReleaseKeepsItsPods(t *testing.T) {
 	k.awaitResponse("one", "http://"+k.Machines[0].Address+":8088", "this is two")
 	k.checkTraffic()
 	for _, id := range tasks {
-		k.awaitOutput(id, k.Muster, "tasks")
+		k.awaitOutput(id, k.Muster, "task", "list")
 	}
 }
 

@@ -62,7 +62,7 @@ func (k kubernetesTest) checkRevocablePod() {
 }
 
 func (k kubernetesTest) checkExecHint() {
-	_, err := k.Muster(k.t.Context(), "exec", "default/idle", "--", "false") // the error includes standard error
+	_, err := k.Muster(k.t.Context(), "task", "exec", "default/idle", "--", "false") // the error includes standard error
 	if err == nil || !strings.Contains(err.Error(), "kubectl exec -n default idle") {
 		k.t.Errorf("got %v", err)
 	}

@@ -75,7 +75,7 @@ func (c *cell) setUp() {
 	if c.name == project {
 		e2e.NoError(c, os.WriteFile(filepath.Join(c.cluster.dir, c.name, "notes.txt"), []byte(localRow+"\n"), 0o644))
 	}
-	const withhold, release = "muster node drain --keep-tasks ", "muster node reactivate "
+	const withhold, release = "muster node deactivate ", "muster node reactivate "
 	c.runTogether(withhold+hq1, withhold+hq2, withhold+shop2)
 	if !c.spread {
 		c.deploy()

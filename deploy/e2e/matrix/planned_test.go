@@ -47,7 +47,7 @@ func grow(c *cell) {
 	c.whileWriting(c.deploy)
 	c.verify(c.clients)
 	var sizes []string
-	for line := range strings.Lines(c.run("muster volume list --services")) {
+	for line := range strings.Lines(c.run("muster service volumes")) {
 		if size := listedSize.FindStringSubmatch(line); size != nil && strings.Contains(line, "/"+c.group) {
 			sizes = append(sizes, size[1])
 		}
@@ -125,7 +125,7 @@ func (c *cell) moveTo(node string) {
 // commit runs the commands with which the output of a move or a restore offers to delete the previous volumes.
 func (c *cell) commit(output string) {
 	c.Helper()
-	commands := printedCommands(output, "--commit|volume rm")
+	commands := printedCommands(output, "volume rm")
 	if len(commands) == 0 {
 		c.Fatal("the output has no command that deletes the previous volumes")
 	}

@@ -29,7 +29,7 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	c.AwaitLeader()
 	plain := e2e.Subscribe(t, near, client.JSON, nil)
 	here := plain.TakeOffer("")
-	if text := string(near.CLI("explain", plain.ID(), "--agent", far.IP, "--api", near.API())); !strings.Contains(text, "REGION_AWARE") {
+	if text := string(near.CLI("framework", "explain", plain.ID(), "--node", far.IP, "--api", near.API())); !strings.Contains(text, "REGION_AWARE") {
 		t.Errorf("muster explain does not mention REGION_AWARE: %s", text)
 	}
 	aware := e2e.Subscribe(t, near, client.JSON, func(info *mesos.FrameworkInfo) {
@@ -160,7 +160,7 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartCluster(t, 1)
 	d := c.Nodes[0]
-	d.CLI("reserve", d.Name, "keeper", "cpus:2,disk:2000", "--api", d.API())
+	d.CLI("role", "reserve", d.Name, "keeper", "cpus:2,disk:2000", "--api", d.API())
 	d.CLI("volume", "create", d.Name, "keeper", "v1", "1000", "--path", "data", "--api", d.API())
 	e2e.Await(t, "the volume to appear on its agent", func() bool {
 		_, text := e2e.Get(t, d.AgentURL()+"/state")
@@ -176,7 +176,7 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	d.Args = []string{"--resources", "cpus:4;mem:2048;disk:4096;gold:3", "--attributes", "rack:b"}
 	d.MustStart()
 	c.AwaitLeader()
-	got := string(d.CLI("resources", d.Name, "--api", d.API()))
+	got := string(d.CLI("node", "resources", d.Name, "--api", d.API()))
 	for _, want := range []string{"gold:3", "cpus:2 disk:2000", "v1"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("resources do not contain %q:\n%s", want, got)

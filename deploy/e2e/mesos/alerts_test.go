@@ -39,9 +39,9 @@ func TestAlertAndDashboardMetricsAreExported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var pair struct{ Public string }
-	e2e.ParseJSON(t, e2e.CLI(t, "snapshot", "key", filepath.Join(dir, "key"), "-o", "json"), &pair)
+	e2e.ParseJSON(t, e2e.CLI(t, "cluster", "snapshot", "key", filepath.Join(dir, "key"), "-o", "json"), &pair)
 	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 1, Args: []string{"--snapshot-dir", dir, "--snapshot-key", pair.Public}})
-	c.Nodes[0].CLI("quota", "set", "web", "--guarantee", "cpus:1", "--api", c.Nodes[0].API())
+	c.Nodes[0].CLI("role", "quota", "set", "web", "--guarantee", "cpus:1", "--api", c.Nodes[0].API())
 	var reported string
 	e2e.Await(t, "the metrics of the quota", func() bool {
 		var code int

@@ -65,7 +65,7 @@ func TestRunEnforcesRequestedDisk(t *testing.T) {
 	}
 	long := startRun(d, "--disk", "7", "--", "sleep", "1000")
 	e2e.Await(t, "a running task", func() bool { return strings.Contains(long.Stderr.String(), "RUNNING") })
-	if text := string(d.CLI("tasks", "--api", d.API())); !strings.Contains(text, "disk:7") {
+	if text := string(d.CLI("task", "list", "--api", d.API())); !strings.Contains(text, "disk:7") {
 		t.Errorf("%s", text)
 	}
 }
@@ -115,12 +115,12 @@ func runInterrupted(t *testing.T, d *e2e.Node) {
 func logsFollow(t *testing.T, d *e2e.Node) {
 	f := e2e.Subscribe(t, d, client.Protobuf, nil)
 	f.RunTask("talker", "echo first; echo aside >&2; until test -e /mnt/mesos/sandbox/go; do sleep 0.1; done; echo last")
-	p := e2e.StartCLI(t, "logs", "-f", "talker", "--api", d.API())
+	p := e2e.StartCLI(t, "task", "logs", "-f", "talker", "--api", d.API())
 	e2e.Await(t, "the first line of the log", func() bool { return p.Stdout.String() == "first\n" })
-	if out := d.CLI("logs", "talker", "--stderr", "--api", d.API()); string(out) != "aside\n" {
+	if out := d.CLI("task", "logs", "talker", "--stderr", "--api", d.API()); string(out) != "aside\n" {
 		t.Errorf("muster logs --stderr printed %q, want \"aside\"", out)
 	}
-	leaves := e2e.StartCLI(t, "logs", "-f", "talker", "--api", d.API())
+	leaves := e2e.StartCLI(t, "task", "logs", "-f", "talker", "--api", d.API())
 	e2e.Await(t, "the first line in the second log stream", func() bool { return leaves.Stdout.String() == "first\n" })
 	_ = leaves.Cmd.Process.Signal(os.Interrupt)
 	if code := leaves.Wait(); code != 0 || leaves.Stderr.String() != "" {
@@ -130,13 +130,13 @@ func logsFollow(t *testing.T, d *e2e.Node) {
 	if code := p.Wait(); code != 0 || p.Stdout.String() != "first\nlast\n" {
 		t.Errorf("%d, %q, %s", code, p.Stdout.String(), p.Stderr.String())
 	}
-	if _, err := e2e.TryCLI("logs", "no-such-task", "--api", d.API()); err == nil || !strings.Contains(err.Error(), `no task "no-such-task" is known`) {
+	if _, err := e2e.TryCLI("task", "logs", "no-such-task", "--api", d.API()); err == nil || !strings.Contains(err.Error(), `no task "no-such-task" is known`) {
 		t.Errorf("muster logs for an unknown task returned %v, want an unknown-task error", err)
 	}
 }
 
 func eventsReportTasks(t *testing.T, d *e2e.Node) {
-	text, lines := e2e.StartCLI(t, "events", "--api", d.API()), e2e.StartCLI(t, "events", "-o", "json", "--api", d.API())
+	text, lines := e2e.StartCLI(t, "cluster", "events", "--api", d.API()), e2e.StartCLI(t, "cluster", "events", "-o", "json", "--api", d.API())
 	e2e.Await(t, "both event streams to subscribe", func() bool {
 		return strings.Contains(text.Stdout.String(), "1 agent,") && strings.Contains(lines.Stdout.String(), "SUBSCRIBED")
 	})
@@ -164,37 +164,39 @@ func outputs(t *testing.T, d *e2e.Node) {
 	f.RunTask("listed", "sleep 1000")
 	e2e.AwaitUsage(t, d, "listed")
 	e2e.Await(t, "an offer", func() bool { return f.Count(func() int { return len(f.Offers) }) > 0 })
-	for _, name := range []string{"nodes", "agents", "frameworks", "tasks", "offers", "quorum", "usage", "version"} {
-		args := []string{name, "-o", "json"}
+	for _, name := range []string{
+		"status", "node list", "framework list", "task list", "framework offers", "cluster quorum", "task usage", "version",
+	} {
+		args := strings.Fields(name)
 		if name != "version" {
 			args = append(args, "--api", d.API())
 		}
-		text := d.CLI(args...)
+		text := d.CLI(append(args, "-o", "json")...)
 		var v any
 		if err := json.Unmarshal(text, &v); err != nil || len(text) < 20 {
 			t.Errorf("%s: %v in %s", name, err, text)
 		}
-		table := d.CLI(append([]string{name}, args[3:]...)...)
+		table := d.CLI(args...)
 		if len(bytes.TrimSpace(table)) == 0 || json.Valid(table) {
 			t.Errorf("%s: %s", name, table)
 		}
 		switch name {
-		case "tasks", "usage":
+		case "task list", "task usage":
 			if !bytes.Contains(text, []byte("listed")) || !bytes.Contains(table, []byte("listed")) {
 				t.Errorf("muster %s does not list the task: %s%s", name, text, table)
 			}
 		case "version":
 		default:
-			if !bytes.Contains(table, []byte(d.IP)) && !bytes.Contains(table, []byte(d.Name)) && name != "frameworks" {
+			if !bytes.Contains(table, []byte(d.IP)) && !bytes.Contains(table, []byte(d.Name)) && name != "framework list" {
 				t.Errorf("muster %s does not list the node: %s", name, table)
 			}
 		}
-		if _, err := e2e.TryCLI(append([]string{name, "-o", "xml"}, args[3:]...)...); err == nil {
+		if _, err := e2e.TryCLI(append(args, "-o", "xml")...); err == nil {
 			t.Errorf("%s accepted an output format other than table or json", name)
 		}
 	}
-	if _, err := e2e.TryCLI("nodes", "--api", "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check that its daemon is running") {
-		t.Errorf("muster nodes without a daemon returned %v, want advice to check the daemon", err)
+	if _, err := e2e.TryCLI("node", "list", "-o", "wide", "--api", "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check that its daemon is running") {
+		t.Errorf("muster node list without a daemon returned %v, want advice to check the daemon", err)
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		if len(d.CLI("completion", shell)) < 1000 {

@@ -86,7 +86,7 @@ func TestThirdPartyPipeline(t *testing.T) {
 	if code, text := e2e.Get(t, d.URL()+"/slaves"); code != http.StatusOK || !strings.Contains(text, `"persistence":{"id":"pipeline"`) {
 		t.Errorf("/slaves: %d %s", code, text)
 	}
-	d.CLI("maintenance", "schedule", d.IP, "--at", "1h", "--for", "30m", "--api", d.API())
+	d.CLI("node", "maintenance", "schedule", d.IP, "--at", "1h", "--for", "30m", "--api", d.API())
 	if err := cmd.Wait(); err != nil || !strings.Contains(out.String(), "offered 0.3 cpus") || !strings.Contains(out.String(), "asked to leave") {
 		t.Errorf("pipeline: %v\n%s", err, out)
 	}

@@ -91,7 +91,7 @@ func TestExecutorAuthenticatesWithToken(t *testing.T) {
 	d.MustStart()
 	t.Setenv("MUSTER_PRINCIPAL", "ops")
 	t.Setenv("MUSTER_SECRET", "sesame")
-	e2e.Await(t, "a leader", func() bool { _, err := e2e.TryCLI("nodes", "--api", d.API()); return err == nil })
+	e2e.Await(t, "a leader", func() bool { _, err := e2e.TryCLI("node", "list", "-o", "wide", "--api", d.API()); return err == nil })
 	f := e2e.Subscribe(t, d, client.JSON, nil)
 	f.RunTask("t1", "", e2e.WithCustomExecutor(t, "e"))
 	url := d.AgentURL() + "/slave(1)/api/v1/executor"

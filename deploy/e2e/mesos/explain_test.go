@@ -29,7 +29,7 @@ func TestConstraintsAndExplanations(t *testing.T) {
 		t.Fatalf("offered %v", first)
 	}
 	explain := func(args ...string) string {
-		return string(near.CLI(append([]string{"explain", "picky", "--api", near.API()}, args...)...))
+		return string(near.CLI(append([]string{"framework", "explain", "picky", "--api", near.API()}, args...)...))
 	}
 	if text := explain(); !strings.Contains(text, "has not responded to 1 offer") || !strings.Contains(text, `HOSTNAME is "`+wanted.IP+`"`) {
 		t.Errorf("muster explain does not mention the constraint: %s", text)

@@ -128,7 +128,7 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 		}
 	}
 	e2e.Reconcile(t, again, long...)
-	if out := string(d.CLI("logs", "said", "--api", d.API())); out != "hello\n" { // only the agent still knows this task
+	if out := string(d.CLI("task", "logs", "said", "--api", d.API())); out != "hello\n" { // only the agent still knows this task
 		t.Errorf("unexpected log of a task that exited earlier: %q", out)
 	}
 }
@@ -263,7 +263,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 			victim = d
 		}
 	}
-	reported := e2e.StartCLI(t, "events", "--api", leader.API())
+	reported := e2e.StartCLI(t, "cluster", "events", "--api", leader.API())
 	e2e.Await(t, "the event stream to subscribe", func() bool { return strings.Contains(reported.Stdout.String(), "4 agents") })
 	victim.Kill()
 	e2e.Await(t, "a voter to replace the dead one", func() bool {

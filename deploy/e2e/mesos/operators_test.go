@@ -25,9 +25,9 @@ func TestDrainingOutlivesItsLeader_Long(t *testing.T) {
 	f := e2e.Subscribe(t, other, client.Protobuf, nil)
 	ids := f.Launch(other.IP, "t", 2, stubborn)
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, ids...)
-	other.CLI("drain", other.IP, "--max-grace", "15s", "--api", other.API())
+	other.CLI("node", "drain", other.IP, "--max-grace", "15s", "--api", other.API())
 	leader.Kill()
-	drained := other.CLI("drain", other.IP, "--max-grace", "15s", "--wait", "-o", "json", "--api", other.API())
+	drained := other.CLI("node", "drain", other.IP, "--max-grace", "15s", "--wait", "-o", "json", "--api", other.API())
 	if !strings.Contains(string(drained), `"state": "drained"`) {
 		t.Errorf("drained: %s", drained)
 	}
@@ -36,10 +36,10 @@ func TestDrainingOutlivesItsLeader_Long(t *testing.T) {
 			t.Errorf("%s has an unexpected final status: %v", id, s)
 		}
 	}
-	if text := string(other.CLI("nodes", "--api", other.API())); !strings.Contains(text, "drained") {
+	if text := string(other.CLI("node", "list", "-o", "wide", "--api", other.API())); !strings.Contains(text, "drained") {
 		t.Errorf("nodes: %s", text)
 	}
-	other.CLI("reactivate", other.IP, "--api", other.API())
+	other.CLI("node", "reactivate", other.IP, "--api", other.API())
 	f.TakeOffer(other.IP)
 }
 
@@ -52,7 +52,7 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 	ids := f.Launch(other.IP, "t", 1, "sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, ids...)
 	api := []string{"--api", leader.API()}
-	leader.CLI(append([]string{"maintenance", "schedule", other.IP, "--at", "1h", "--for", "30m"}, api...)...)
+	leader.CLI(append([]string{"node", "maintenance", "schedule", other.IP, "--at", "1h", "--for", "30m"}, api...)...)
 	var asked *mesos.InverseOffer // the last accepted inverse offer; a new leader sends a new inverse offer
 	e2e.Await(t, "the framework's response to appear in the status", func() bool {
 		f.Mu.Lock()
@@ -66,12 +66,12 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return strings.Contains(string(leader.CLI(append([]string{"maintenance", "status"}, api...)...)), " accept")
+		return strings.Contains(string(leader.CLI(append([]string{"node", "maintenance", "status"}, api...)...)), " accept")
 	})
 	if asked.GetUnavailability().GetDuration().GetNanoseconds() != int64(30*time.Minute) {
 		t.Errorf("unexpected inverse offer %v", asked)
 	}
-	leader.CLI(append([]string{"maintenance", "start", other.IP}, api...)...)
+	leader.CLI(append([]string{"node", "maintenance", "start", other.IP}, api...)...)
 	f.AwaitState(mesos.TaskState_TASK_LOST, ids...)
 	agents := func() int {
 		r, err := leader.ClientAt(leader.API(), client.Protobuf).Get(t.Context(), master.Call_GET_AGENTS)
@@ -83,9 +83,9 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 	if n := agents(); n != 2 {
 		t.Errorf("got %d agents while one machine is down, want 2", n)
 	}
-	if text := string(leader.CLI(append([]string{"nodes"}, api...)...)); !strings.Contains(text, "down") {
+	if text := string(leader.CLI(append([]string{"node", "list", "-o", "wide"}, api...)...)); !strings.Contains(text, "down") {
 		t.Errorf("nodes: %s", text)
 	}
-	leader.CLI(append([]string{"maintenance", "stop", other.IP}, api...)...)
+	leader.CLI(append([]string{"node", "maintenance", "stop", other.IP}, api...)...)
 	e2e.Await(t, "the node's agent to register again", func() bool { return agents() == 3 })
 }

@@ -120,7 +120,7 @@ func podMeasured(t *testing.T, d *e2e.Node) {
 	if text != "/pod pod/busy pod/idle /other " && text != "/pod pod/idle pod/busy /other " {
 		t.Errorf("rows %s", text)
 	}
-	if text := string(d.CLI("usage", "--api", d.API())); !strings.Contains(text, "\npod ") || !strings.Contains(text, "\n  busy ") || !strings.Contains(text, "\n  idle ") || !strings.Contains(text, "\nother ") {
+	if text := string(d.CLI("task", "usage", "--api", d.API())); !strings.Contains(text, "\npod ") || !strings.Contains(text, "\n  busy ") || !strings.Contains(text, "\n  idle ") || !strings.Contains(text, "\nother ") {
 		t.Errorf("%s", text)
 	}
 }

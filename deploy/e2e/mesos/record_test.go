@@ -77,7 +77,7 @@ func TestRecordedDecisionsReplay_Long(t *testing.T) {
 
 func replay(t *testing.T, file, effects string, more ...string) (r replayed) {
 	t.Helper()
-	out, err := testbed.Run(t.Context(), e2e.Binary, append([]string{"replay", file, "--verify", "--effects", effects, "-o", "json"}, more...)...)
+	out, err := testbed.Run(t.Context(), e2e.Binary, append([]string{"cluster", "replay", file, "--verify", "--effects", effects, "-o", "json"}, more...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func referenceRows(t *testing.T, page string) map[string]string {
 func TestMetricsPageListsEveryExportedMetric(t *testing.T) {
 	t.Parallel()
 	d := e2e.StartCluster(t, 1).AwaitLeader()
-	d.CLI("quota", "set", "web", "--limit", "cpus:1", "--api", d.API())
+	d.CLI("role", "quota", "set", "web", "--limit", "cpus:1", "--api", d.API())
 	d.CLI("run", "--detach", "--api", d.API(), "--", "sleep", "600")
 
 	var patterns []string

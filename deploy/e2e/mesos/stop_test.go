@@ -19,7 +19,7 @@ func TestOperatorsStopTasks(t *testing.T) {
 	ids := f.Launch(far.IP, "worker", 3, "sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, ids...)
 	stop := func(args ...string) *e2e.Program {
-		p := e2e.StartCLI(t, append([]string{"stop", "--api", near.API()}, args...)...)
+		p := e2e.StartCLI(t, append([]string{"task", "stop", "--api", near.API()}, args...)...)
 		p.Wait()
 		return p
 	}
@@ -35,7 +35,7 @@ func TestOperatorsStopTasks(t *testing.T) {
 	}
 	f.AwaitState(mesos.TaskState_TASK_KILLED, ids[0])
 
-	p = stop("-o", "json", "--no-wait", ids[1], ids[2])
+	p = stop("-o", "json", "--wait=false", ids[1], ids[2])
 	var list []struct {
 		Task  string `json:"task_id"`
 		Node  string

@@ -68,7 +68,7 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 		return strings.Contains(rest[0].LogTail()+rest[1].LogTail(), `msg="agent marked unreachable`)
 	})
 	e2e.Await(t, "the job to fail", says("FAILED", "job", "show", "there"))
-	e2e.Await(t, "the agent to be listed", says("unreachable or gone: "+dies.Name, "agents"))
+	e2e.Await(t, "the agent to be listed", says("unreachable", "node", "list", "-o", "wide", "--node", dies.Name))
 	if n, err := third.Node.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
 		t.Errorf("%v voters are unresponsive, want 1 (%v)", n, err)
 	}
@@ -157,7 +157,7 @@ func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze_Long(t *testing.T) {
 	if got, err := m.TryAsRoot("doctor"); err == nil || !strings.Contains(string(got), "no response within") {
 		t.Errorf("doctor on a frozen daemon: unexpected result %s, %v", got, err)
 	}
-	if _, err := m.TryAsRoot("nodes"); err == nil || !strings.Contains(err.Error(), "has not responded") {
-		t.Errorf("muster nodes on a frozen daemon: got %v, want a timeout", err)
+	if _, err := m.TryAsRoot("node", "list"); err == nil || !strings.Contains(err.Error(), "has not responded") {
+		t.Errorf("muster node list on a frozen daemon: got %v, want a timeout", err)
 	}
 }

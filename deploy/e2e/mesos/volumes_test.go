@@ -116,7 +116,7 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 	c := e2e.StartCluster(t, 1)
 	d := c.AwaitLeader()
 	e2e.Await(t, "the agent to be listed", func() bool {
-		_, err := e2e.TryCLI("resources", d.Name, "--api", d.API())
+		_, err := e2e.TryCLI("node", "resources", d.Name, "--api", d.API())
 		return err == nil
 	})
 	type amounts map[string]float64
@@ -136,7 +136,7 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 				InUse  bool    `json:"in_use"`
 			}
 		}
-		e2e.ParseJSON(t, d.CLI("resources", d.Name, "--api", d.API(), "-o", "json"), &list)
+		e2e.ParseJSON(t, d.CLI("node", "resources", d.Name, "--api", d.API(), "-o", "json"), &list)
 		got, size := list[0], 0.0
 		for _, v := range got.Volumes {
 			size += v.SizeMB
@@ -164,7 +164,7 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 		}
 	}
 	is(0, 0, 0)
-	do("reserve", d.Name, "keeper", "cpus:0.1,disk:64,ports:[31000-31001]")
+	do("role", "reserve", d.Name, "keeper", "cpus:0.1,disk:64,ports:[31000-31001]")
 	do("volume", "create", d.Name, "keeper", "v1", "32", "--path", "data")
 	is(64, 32, 32)
 	do("volume", "resize", d.Name, "v1", "48")
@@ -174,11 +174,11 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 	refused("already has a volume v1 of keeper", "volume", "create", d.Name, "keeper", "v1", "8")
 	refused("muster role reserve "+d.Name+" keeper disk:52", "volume", "create", d.Name, "keeper", "v2", "100")
 	refused("muster role reserve "+d.Name+" keeper disk:984", "volume", "resize", d.Name, "v1", "1000")
-	refused("unreserved and not in use, less than 100000", "reserve", d.Name, "keeper", "cpus:100000")
-	refused("or run `muster volume destroy`", "unreserve", d.Name, "keeper", "disk:64")
+	refused("unreserved and not in use, less than 100000", "role", "reserve", d.Name, "keeper", "cpus:100000")
+	refused("or run `muster volume destroy`", "role", "unreserve", d.Name, "keeper", "disk:64")
 	refused(`has no volume "v9"`, "volume", "destroy", d.Name, "v9")
 	do("volume", "destroy", d.Name, "v1")
-	do("unreserve", d.Name, "keeper", "cpus:0.1,disk:64,ports:[31000-31001]")
+	do("role", "unreserve", d.Name, "keeper", "cpus:0.1,disk:64,ports:[31000-31001]")
 	is(0, 0, 0)
 }
 

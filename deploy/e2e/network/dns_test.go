@@ -34,7 +34,7 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	f.LaunchAt("koeln", "host", look)
 	f.LaunchAt("koeln", "own", look, e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	for _, task := range []string{"host", "own"} {
-		e2e.Await(t, task+" to find the web", func() bool { return strings.Contains(all[0].RunWithInput("", "logs", task), all[1].Address) })
+		e2e.Await(t, task+" to find the web", func() bool { return strings.Contains(all[0].RunWithInput("", "task", "logs", task), all[1].Address) })
 	}
 
 	// The setting dns serves other machines, and running tasks keep their name server.
@@ -48,7 +48,7 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	})
 	e2e.AwaitLeader(t, all)
 	for _, task := range []string{"host", "own"} {
-		all[0].CLI("exec", task, "--", "getent", "ahostsv4", "web.shop.mesos")
+		all[0].CLI("task", "exec", task, "--", "getent", "ahostsv4", "web.shop.mesos")
 	}
 }
 
@@ -150,7 +150,7 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	f.LaunchAt("trier", "client", "until getent ahostsv4 web.shop.mesos; do sleep 0.1; done; exec sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, "web", "client")
 	e2e.Await(t, "the worker's task to find web", func() bool {
-		return strings.Contains(voter.RunWithInput("", "logs", "client"), voter.Address)
+		return strings.Contains(voter.RunWithInput("", "task", "logs", "client"), voter.Address)
 	})
 	replicated := func() bool {
 		worker.HTTPGet("/metrics")

@@ -103,7 +103,7 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	if shown := string(all[1].CLI("service", "show", "/shop/web")); !strings.Contains(shown, "shop.test -> http") {
 		t.Errorf("service show does not list the route:\n%s", shown)
 	}
-	roots := all[0].CLI("ca", "export")
+	roots := all[0].CLI("cluster", "ca", "export")
 	c := e2e.IngressClient(t, all[0], roots)
 	e2e.AwaitBody(t, c, "http://shop.test:7000", "v1")
 
@@ -161,7 +161,7 @@ func TestRejoinStopsTheFormerIngress_Long(t *testing.T) {
 		`instances: 1, constraints: [[hostname, LIKE, node0]], expose: [{listen: 7000}]`))
 	e2e.AwaitBody(t, e2e.IngressClient(t, all[1], nil), "http://shop.test:7000", "v1")
 	all[1].StopDaemon()
-	all[0].CLI("node", "remove", "--force", all[1].Name)
+	all[0].CLI("node", "rm", "--force", all[1].Name)
 	var created struct{ Token string }
 	e2e.ParseJSON(t, all[0].CLI("token", "create", "-o", "json"), &created)
 	all[1].AsRoot("join", created.Token)

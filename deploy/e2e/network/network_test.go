@@ -209,7 +209,7 @@ func stuckNetwork(t *testing.T, d *e2e.Node, f *e2e.Framework, dir string) {
 		t.Fatal(err)
 	}
 	f.AwaitTerminal(id)
-	agents := func() string { return string(d.CLI("agents", "--api", d.API())) }
+	agents := func() string { return string(d.CLI("node", "list", "-o", "wide", "--api", d.API())) }
 	e2e.Await(t, "the agent to report withheld resources", func() bool { return strings.Contains(agents(), "is withholding resources: container ") })
 	if reported := agents(); !strings.Contains(reported, "31030-31031") || !strings.Contains(reported, "plugged") {
 		t.Errorf("unexpected message: %s", reported)

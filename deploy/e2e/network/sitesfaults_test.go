@@ -192,7 +192,7 @@ func TestSitesStayConnectedWithoutControlPlane_Long(t *testing.T) {
 	awaitFlows(t, shop.flowTo(office.shortName()), shop.flowTo(cloud.shortName()))
 	e2e.Await(t, "the removal", func() bool {
 		// The removal fails if an election is in progress.
-		t.Log(c.Cloud.RunWithInput("", "node", "remove", "--force", c.ShopA.Name))
+		t.Log(c.Cloud.RunWithInput("", "node", "rm", "--force", c.ShopA.Name))
 		m := c.Cloud.Members()
 		isShop := func(n testbed.Member) bool { return n.Name == c.ShopA.Name }
 		return m.LeaderName() != "" && !slices.ContainsFunc(m.Nodes, isShop)

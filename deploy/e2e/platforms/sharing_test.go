@@ -79,7 +79,7 @@ func startSharedCluster(t *testing.T) *sharedCluster {
 		e2e.NoError(t, c.Stop())
 	})
 	for role, weight := range sharingWeights {
-		c.must("weight", "set", role, fmt.Sprint(weight))
+		c.must("role", "weight", "set", role, fmt.Sprint(weight))
 	}
 	return c
 }
@@ -87,7 +87,7 @@ func startSharedCluster(t *testing.T) *sharedCluster {
 // reserveFreeCPUs fills the cluster, so that no system gains from starting sooner than the others.
 func (c *sharedCluster) reserveFreeCPUs() {
 	for _, agent := range c.state().Slaves {
-		c.must("reserve", agent.Hostname, "held", fmt.Sprintf("cpus:%.3f", workersPerNode+1-agent.Used.CPUs))
+		c.must("role", "reserve", agent.Hostname, "held", fmt.Sprintf("cpus:%.3f", workersPerNode+1-agent.Used.CPUs))
 	}
 }
 
@@ -96,12 +96,12 @@ func (c *sharedCluster) checkSharesFollowWeights() {
 	for _, agent := range c.state().Slaves {
 		running := func() int { return c.countWorkers(func(t sharedTask) string { return t.Agent })[agent.ID] }
 		for before := running(); before < workersPerNode; before++ {
-			c.must("unreserve", agent.Hostname, "held", "cpus:1")
+			c.must("role", "unreserve", agent.Hostname, "held", "cpus:1")
 			c.await("another worker on "+agent.Hostname, func() bool { return running() > before })
 			c.t.Logf("workers: %v", c.workersByRole())
 		}
 	}
-	c.t.Logf("muster roles:\n%s", c.must("roles"))
+	c.t.Logf("muster roles:\n%s", c.must("role", "list"))
 	if got := c.workersByRole(); !maps.Equal(got, sharingWeights) {
 		c.t.Errorf("workers by role: got %v, want %v", got, sharingWeights)
 	}
@@ -116,14 +116,14 @@ func (c *sharedCluster) checkGuaranteeIsMet() {
 	c.must("job", "run", file)
 	c.must("job", "start", "urgent")
 	start := time.Now()
-	c.must("quota", "set", "urgent", "--guarantee", fmt.Sprint("cpus:", cpus))
+	c.must("role", "quota", "set", "urgent", "--guarantee", fmt.Sprint("cpus:", cpus))
 	c.await("the guarantee to be met", func() bool { return c.workersByRole()["urgent"] == cpus })
 	elapsed := time.Since(start).Round(100 * time.Millisecond)
 	c.t.Logf("met after %v with a grace period of %v; workers: %v", elapsed, sharingGracePeriod, c.workersByRole())
 	if limit := sharingGracePeriod + 10*time.Second; elapsed > limit {
 		c.t.Errorf("the guarantee was met after %v, want at most %v", elapsed, limit)
 	}
-	c.must("quota", "remove", "urgent")
+	c.must("role", "quota", "rm", "urgent")
 	c.must("job", "stop", "urgent")
 }
 

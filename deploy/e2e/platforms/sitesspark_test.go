@@ -30,7 +30,7 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	c.AwaitLeader()
 
 	// An executor needs all CPUs of a machine, so no executor fits on the machine that runs the driver.
-	c.Cloud.CLI("deactivate", c.Cloud.Name)
+	c.Cloud.CLI("node", "deactivate", c.Cloud.Name)
 	var agents struct {
 		Slaves []struct{ Resources struct{ CPUs float64 } }
 	}

@@ -33,17 +33,17 @@ import (
 func TestSpark4ScalesAndSurvivesPreemption(t *testing.T) {
 	d := sparkCluster(t, 1, "cpus:2;mem:4096", "--reclaim", "--reclaim-grace-period", "2s").AwaitLeader()
 	root := e2e.Caller{Node: d}
-	root.Must("reserve", d.Name, "analytics", "cpus:0.3")
+	root.Must("role", "reserve", d.Name, "analytics", "cpus:0.3")
 	app := submitSpark(t, &sparkApp{master: d.API(), token: d.Token, command: "echo $MESOS_ALLOCATION_ROLE", conf: []string{
 		"spark.muster.role=analytics", "spark.dynamicAllocation.enabled=true",
 		"spark.dynamicAllocation.executorIdleTimeout=5s", "spark.dynamicAllocation.shuffleTracking.timeout=5s",
 	}})
 	app.awaitOutput("task started: analytics", 2)
 
-	root.Must("quota", "set", "web", "--guarantee", "cpus:0.5")
+	root.Must("role", "quota", "set", "web", "--guarantee", "cpus:0.5")
 	root.Must("run", "--role", "web", "--cpus", "0.5", "--", "true")
 	app.awaitOutput("Lost executor", 1)
-	root.Must("quota", "remove", "web")
+	root.Must("role", "quota", "rm", "web")
 	app.awaitOutput("task started", 3)
 	app.release()
 	app.checkResult()
@@ -79,7 +79,7 @@ func TestSpark4ReconnectsThroughAnyNode(t *testing.T) {
 		t.Error("an executor was lost although only daemons failed")
 	}
 
-	leader.CLI("stop", "gated-1", "--api", leader.API())
+	leader.CLI("task", "stop", "gated-1", "--api", leader.API())
 	app.awaitOutput("task started", 3)
 	app.release()
 	app.checkResult()
@@ -132,7 +132,7 @@ func TestSpark4RunsAnImageWithATokenOverTLS(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "image.tar")
 	e2e.NoError(t, tarball.WriteToFile(archive, name.MustParseReference("registry.invalid/spark"), image))
 	root.Must("image", "push", archive)
-	ca := tempFileWith(t, root.Must("ca", "export"))
+	ca := tempFileWith(t, root.Must("cluster", "ca", "export"))
 	user := d.As(root.Must("user", "add", "etl", "--role", "deployer"))
 	user.AwaitStatus(http.StatusOK)
 

@@ -23,7 +23,7 @@ func TestTableJSONAndWebUIAgreeOnEachCondition(t *testing.T) {
 	for id, fields := range definitions {
 		file += fmt.Sprintf("---\n{id: %s, cpus: 0.1, mem: 32, %s}\n", id, fields)
 	}
-	d.RunService(file, "--detach")
+	d.RunService(file, "--wait=false")
 	var seen string
 	defer func() { t.Log(seen) }()
 	e2e.Await(t, "the same conditions everywhere", func() bool {

@@ -161,7 +161,7 @@ func deployBadRelease(t *testing.T, deployer e2e.Caller, name string, prepare de
 		t.Errorf("%d working instances are left, want %d", len(kept), wanted)
 	}
 
-	_, err = deployer.Try("service", "rm", id, "--detach") // it would keep crashing, and slow down the other cells
+	_, err = deployer.Try("service", "rm", id, "--wait=false") // it would keep crashing, and slow down the other cells
 	e2e.NoError(t, err)
 }
 

@@ -54,7 +54,7 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 	leader.MustStart()
 	for n, task := range run.ActiveRuns[0].Tasks {
 		e2e.Await(t, "the daemons to restart", func() bool {
-			_, err := e2e.TryCLI("exec", "--api", other.API(), task.ID, "--", "touch", "go")
+			_, err := e2e.TryCLI("task", "exec", "--api", other.API(), task.ID, "--", "touch", "go")
 			if e2e.UnlessKilled(err) == nil {
 				return true
 			}
@@ -74,7 +74,7 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 	if out := muster("job", "logs", "count"); done.Summary.FailureCount != 0 || strings.Count(out, "began") != 2 || strings.Count(out, "ended") != 2 {
 		t.Errorf("%+v, output: %s", done, out)
 	}
-	muster("job", "remove", "count")
+	muster("job", "rm", "count")
 }
 
 // A run whose tasks start together waits for its role's quota, and then gets its parameters.
@@ -95,7 +95,7 @@ run:
   placement: {constraints: [{attribute: hostname, operator: UNIQUE}]}
 `), 0o644))
 	muster := func(args ...string) string { return string(leader.CLI(append(args, "--api", leader.API())...)) }
-	muster("quota", "set", "research", "--limit", "cpus:0.2,mem:64")
+	muster("role", "quota", "set", "research", "--limit", "cpus:0.2,mem:64")
 	muster("job", "run", file)
 	muster("job", "start", "train")
 	e2e.Await(t, "the run to succeed", func() bool { return strings.Contains(muster("job", "list"), "succeeded") })
@@ -119,13 +119,13 @@ run:
     RATE: {default: 0.10}
 `), 0o644))
 	muster := func(args ...string) string { return string(leader.CLI(append(args, "--api", leader.API())...)) }
-	muster("quota", "set", "research", "--limit", "cpus:0.25")
+	muster("role", "quota", "set", "research", "--limit", "cpus:0.25")
 	muster("job", "run", file)
 	muster("job", "start", "train", "DATA=a=b; $(c)")
 	e2e.Await(t, "the run to wait for its quota", func() bool {
 		return strings.Contains(muster("job", "show", "train"), "waiting until all tasks fit, now 2 of 3")
 	})
-	muster("quota", "set", "research", "--limit", "cpus:0.5")
+	muster("role", "quota", "set", "research", "--limit", "cpus:0.5")
 	e2e.Await(t, "the run to succeed", func() bool { return strings.Contains(muster("job", "list"), "succeeded") })
 	if out := muster("job", "logs", "train"); strings.Count(out, " a=b; $(c) 0.10\n") != 3 {
 		t.Errorf("got the output %q, want the parameters from three tasks", out)

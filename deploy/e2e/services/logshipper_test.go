@@ -33,7 +33,7 @@ func TestLogShipperExample_Long(t *testing.T) {
 	node := e2e.PowerOn(t, t.TempDir(), "hq", "198.18.0.1", e2e.InternetGateway, nil)
 	node.InitCluster()
 	node.Start("--host-path-volumes", "/var/lib/muster/agent/slaves:ro", "--gc-disk-headroom", "0")
-	node.AwaitOutput("node agents", e2e.AnyExit, "hq")
+	node.AwaitOutput("node resources", e2e.AnyExit, "hq")
 	node.AwaitOutput("service list", e2e.Succeeds) // the scheduler may start after the agent has registered
 	example := func(name string) string {
 		text, err := os.ReadFile("../../examples/logs/" + name)

@@ -12,8 +12,8 @@ func TestHundredUpdatesLoseNoRequest(t *testing.T) { changeUnderLoad(t, 100, e2e
 
 func TestDrainRestartAndScaleDownLoseNoRequest(t *testing.T) {
 	changeUnderLoad(t, 1, func(_ *testing.T, m *e2e.Machine, _ int) {
-		m.CLI("drain", "node1")
-		m.CLI("drain", "node2")
+		m.CLI("node", "drain", "node1")
+		m.CLI("node", "drain", "node2")
 		for id := range e2e.UpdatedServices {
 			m.CLI("service", "restart", id)
 			m.CLI("service", "scale", id, "1")

@@ -79,7 +79,7 @@ volumes: [{name: between}]
 	if now := podStatusOf(d, "shop/pod"); now.Status != "STABLE" || len(now.Instances) != 2 {
 		t.Errorf("unexpected pod status after scaling to 2: %+v", now)
 	}
-	d.CLI("service", "stop", "shop/pod", "--api", d.API())
+	d.CLI("service", "rm", "shop/pod", "--api", d.API())
 }
 
 // If all instances fail their health checks at the same time, for example because a shared dependency is down, no
@@ -123,5 +123,5 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 		return strings.Contains(list, "the deployment has failed") && strings.Contains(list, "TCP health check failed") &&
 			strings.Contains(list, " unhealthy")
 	})
-	d.CLI("service", "stop", "web", "--api", d.API())
+	d.CLI("service", "rm", "web", "--api", d.API())
 }

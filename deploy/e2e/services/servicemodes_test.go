@@ -65,7 +65,7 @@ func TestGlobalServiceAndRebalance_Long(t *testing.T) {
 	c := e2e.StartCluster(t, 3)
 	d := c.AwaitLeader()
 	late := c.OtherNode(d)
-	d.CLI("drain", late.Name, "--api", d.API())
+	d.CLI("node", "drain", late.Name, "--api", d.API())
 	global := func(version string) string {
 		return serviceFile(t, "/shipper", e2e.Object{
 			"mode": "global", "cmd": "echo " + version + " >>data/log; cat data/log; exec sleep 1000",
@@ -78,7 +78,7 @@ func TestGlobalServiceAndRebalance_Long(t *testing.T) {
 		t.Errorf("the drained node is not explained:\n%s", shown)
 	}
 
-	d.CLI("reactivate", late.Name, "--api", d.API())
+	d.CLI("node", "reactivate", late.Name, "--api", d.API())
 	onEveryNode := func(a *marathon.App) bool { return len(runningOn(a)) == 3 && len(*a.Tasks) == 3 }
 	awaitApp(d, "shipper", "an instance on the returned node", onEveryNode)
 	e2e.Await(t, "the first version to write its volumes", func() bool {
@@ -181,7 +181,7 @@ func TestInitSteps_Long(t *testing.T) {
 	d.ServiceCLI("restart", "app")
 	awaitLogs("app", "main 0 hello nobody hello nobody\n")
 
-	d.ServiceCLI("run", "--detach", serviceFile(t, "/broken", e2e.Object{
+	d.ServiceCLI("run", "--wait=false", serviceFile(t, "/broken", e2e.Object{
 		"cmd": "exec sleep 1000", "container": volume, "backoffSeconds": 3600, "maxLaunchDelaySeconds": 3600,
 		"initSteps": []e2e.Object{{"name": "migrate", "cmd": "echo no database; exit 3"}},
 	}))
@@ -194,7 +194,7 @@ func TestInitSteps_Long(t *testing.T) {
 	inStep := func(a *marathon.App) bool {
 		return len(*a.Tasks) == 1 && (*a.Tasks)[0].Progress == `running init step "wait"`
 	}
-	d.ServiceCLI("run", "--detach", serviceFile(t, "/slow", e2e.Object{
+	d.ServiceCLI("run", "--wait=false", serviceFile(t, "/slow", e2e.Object{
 		"cmd": "echo main; exec sleep 1000", "initSteps": []e2e.Object{
 			{"name": "count", "cmd": "echo >>starts"},
 			{"name": "wait", "cmd": "test $(wc -l <starts) -gt 1 || exec sleep 1000"},
@@ -205,7 +205,7 @@ func TestInitSteps_Long(t *testing.T) {
 	awaitApp(d, "slow", "the second step", inStep)
 	awaitApp(d, "stuck", "the step", inStep)
 	t.Log(d.ServiceCLI("show", "slow"))
-	d.ServiceCLI("stop", "stuck")
+	d.ServiceCLI("rm", "stuck")
 	d.Kill()
 	d.MustStart()
 	awaitLogs("slow", "main")

@@ -63,7 +63,7 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 		}
 	}
 
-	other.CLI("service", "stop", "shop/web", "--api", other.API())
+	other.CLI("service", "rm", "shop/web", "--api", other.API())
 	for id, pid := range pids {
 		if testbed.CommandLine(fmt.Sprint("/proc/", pid)) != "" { // an exited process has no arguments, even if its PID still exists
 			t.Errorf("%s is still running after its service was deleted", id)
@@ -87,11 +87,11 @@ func TestServiceKeepsItsData(t *testing.T) {
 	e2e.Await(t, "the first instance's output", func() bool {
 		return string(d.CLI("service", "logs", "db", "--api", d.API())) == "started\nstarted\n"
 	})
-	if _, err := e2e.TryCLI("service", "stop", "db", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "--wipe") {
+	if _, err := e2e.TryCLI("service", "rm", "db", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "--wipe") {
 		t.Errorf("deleting a service with data: got %v, want an error that mentions --wipe", err)
 	}
-	d.CLI("service", "stop", "--wipe", "db", "--api", d.API())
+	d.CLI("service", "rm", "--wipe", "db", "--api", d.API())
 	e2e.Await(t, "the service's resources to be released", func() bool {
-		return !strings.Contains(string(d.CLI("resources", d.Name, "--api", d.API())), "marathon_task_id")
+		return !strings.Contains(string(d.CLI("node", "resources", d.Name, "--api", d.API())), "marathon_task_id")
 	})
 }

@@ -112,7 +112,7 @@ func updateUnderLoad(t *testing.T, all []*e2e.Machine) {
 	if err := all[0].Node.GetJSON(t.Context(), "/v2/apps/shop/web", &before); err != nil {
 		t.Fatal(err)
 	}
-	all[0].CLI("service", "run", "--detach", web(t, "Hello"))
+	all[0].CLI("service", "run", "--wait=false", web(t, "Hello"))
 	old := func(states ...string) bool { // reports whether an old instance is in a state that is not listed
 		now.App = e2e.Service{}
 		return all[0].Node.GetJSON(t.Context(), "/v2/apps/shop/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i e2e.Instance) bool {

@@ -69,7 +69,7 @@ func TestPages_Long(t *testing.T) {
 		})
 	}
 	e2e.StartCLI(t, "run", "--api", near.API(), "--name", "failure", "--shell", "--", "echo no such table >&2; exit 3").Wait()
-	near.CLI("stop", "victim", "--api", near.API())
+	near.CLI("task", "stop", "victim", "--api", near.API())
 
 	o := &visitor{e2e.OpenBrowser(t, 1400, 900), t, near}
 	o.signInAsAdmin()
@@ -137,7 +137,7 @@ func (o *visitor) deployEverywhere() {
 func (o *visitor) runService(definition string) {
 	file := filepath.Join(o.t.TempDir(), "service.json")
 	o.must(os.WriteFile(file, []byte(definition), 0o600))
-	o.at.CLI("service", "run", "--detach", file, "--api", o.at.API())
+	o.at.CLI("service", "run", "--wait=false", file, "--api", o.at.API())
 }
 
 // signsInWithPassword checks that the web UI shows nothing until the user has signed in, if the node requires

@@ -59,7 +59,7 @@ func TestRecommendationsRememberEarlierInstances_Long(t *testing.T) {
 	}
 	const spike = "dd if=/dev/zero of=/dev/null bs=100M count=1"
 	run("/shop/web", spike, 1024)
-	run("/etl/load", spike, 64, "--detach")
+	run("/etl/load", spike, 64, "--wait=false")
 	d.AwaitText("OOM kill", "service", "show", "/etl/load")
 	run("/etl/load", "true", 64)
 	d.As(d.Token).MustFail("too little history", "service", "resize", "/shop/web", "--recommended")

@@ -35,9 +35,9 @@ func TestGuaranteeIsReclaimedFromAJob_Long(t *testing.T) {
 		shows("ACTIVE", count, "job", "show", role)
 	}
 	start("batch", 2)
-	muster("quota", "set", "web", "--guarantee", "cpus:1")
+	muster("role", "quota", "set", "web", "--guarantee", "cpus:1")
 	const unmet = "lacks cpus:1 for the guarantee of role web"
-	shows(unmet, 1, "roles")
+	shows(unmet, 1, "role", "list")
 	if out, err := e2e.TryCLI("doctor", "--api", leader.API()); !strings.Contains(fmt.Sprintf("%s%v", out, err), unmet) {
 		t.Errorf("doctor does not report the guarantee: %s %v", out, err)
 	}
@@ -48,10 +48,10 @@ func TestGuaranteeIsReclaimedFromAJob_Long(t *testing.T) {
 	})
 
 	start("web", 1)
-	shows(unmet, 0, "roles")
+	shows(unmet, 0, "role", "list")
 	shows("reclaimed for the guarantee of role web", 1, "job", "show", "batch")
 	muster("job", "stop", "web")
-	muster("quota", "remove", "web")
+	muster("role", "quota", "rm", "web")
 	shows("ACTIVE", 2, "job", "show", "batch")
 }
 
@@ -76,7 +76,7 @@ func TestIdleGuaranteeIsOfferedAsRevocable_Long(t *testing.T) {
 		muster("job", "start", role)
 		shows(role, "ACTIVE")
 	}
-	muster("quota", "set", "web", "--guarantee", "cpus:2,mem:512")
+	muster("role", "quota", "set", "web", "--guarantee", "cpus:2,mem:512")
 	leader.CLI("run", "--api", leader.API(), "--detach", "--revocable", "--", "sleep", "1000")
 	start("batch", true)
 

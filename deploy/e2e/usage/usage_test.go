@@ -37,7 +37,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 	api := []string{"--api", leader.API()}
 	file := filepath.Join(t.TempDir(), "usage.csv.gz")
 	export := func(args ...string) ([]byte, error) {
-		return e2e.TryCLI(append(append([]string{"usage", "export"}, args...), api...)...)
+		return e2e.TryCLI(append(append([]string{"task", "usage", "export"}, args...), api...)...)
 	}
 	var shape struct {
 		Groups []struct {
@@ -56,7 +56,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		if _, err := export("-o", file, "--node", other.Name); err != nil {
 			t.Fatal(err)
 		}
-		e2e.ParseJSON(t, e2e.CLI(t, "simulate", "oversubscription", "--trace", file, "-o", "json"), &shape)
+		e2e.ParseJSON(t, e2e.CLI(t, "cluster", "simulate", "oversubscription", "--trace", file, "-o", "json"), &shape)
 		return shape.Groups[0].Shape.Tasks == 32
 	})
 	for _, g := range shape.Groups {
@@ -86,7 +86,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 			t.Errorf("usage of all nodes via %s: unexpected result %+v, %v", address, all, err)
 		}
 	}
-	if text := string(e2e.CLI(t, append([]string{"oversubscription", "--since", "1h"}, api...)...)); strings.Count(text, "CPUs predicted peak") != 3 {
+	if text := string(e2e.CLI(t, append([]string{"node", "oversubscription", "--since", "1h"}, api...)...)); strings.Count(text, "CPUs predicted peak") != 3 {
 		t.Errorf("%s", text)
 	}
 

@@ -37,7 +37,7 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 		moved <- err
 	}()
 	l.awaitPhase(source, "stopping")
-	l.run("snapshot", "save", saved)
+	l.run("cluster", "snapshot", "save", saved)
 	e2e.NoError(t, os.Remove(hold))
 	e2e.NoError(t, <-moved)
 	web := l.file("{id: /web, cmd: sleep 1000, cpus: 0.1, mem: 32, portDefinitions: [{port: 0}, {port: 0}]}")
@@ -56,7 +56,7 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 	for _, d := range l.Nodes {
 		d.Kill()
 	}
-	e2e.CLI(t, "snapshot", "restore", saved, "--dir", source.Dir, "--confirm", "muster")
+	e2e.CLI(t, "cluster", "snapshot", "restore", saved, "--dir", source.Dir, "--confirm", "muster")
 	for _, d := range l.Nodes {
 		d.MustStart()
 	}
@@ -65,15 +65,15 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 		return found["adopted"] != nil && found["service"] != nil && found["orphan"] != nil
 	})
 	l.AwaitLeader()
-	t.Log("\n" + l.run("recovery"))
+	t.Log("\n" + l.run("cluster", "recovery"))
 	held := l.differences()["move"][0]
 	out, _ := exec.Command(e2e.Binary, "doctor", "--api", l.api()).CombinedOutput() // fails because of the differences
 	if text := string(out); !strings.Contains(text, held) || !strings.Contains(text, "no instance uses the volumes") {
 		t.Errorf("doctor does not report the held move and the orphan:\n%s", text)
 	}
-	l.reject("has since switched", "recovery", "confirm", held)
-	l.run("recovery", "discard", held)
-	l.reject("does not exist", "recovery", "discard", held)
+	l.reject("has since switched", "cluster", "recovery", "confirm", held)
+	l.run("cluster", "recovery", "discard", held)
+	l.reject("does not exist", "cluster", "recovery", "discard", held)
 	l.run("service", "run", web)
 	e2e.Await(t, "the same tasks as before the recovery", func() bool { return slices.Equal(tasks(), before) })
 	l.run("service", "restart", "db")

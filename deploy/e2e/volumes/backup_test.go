@@ -14,10 +14,10 @@ import (
 func (l *ledger) loseMachine(d *testbed.Machine) {
 	l.t.Helper()
 	e2e.NoError(l.t, d.Stop())
-	_, err := d.Run(l.t.Context(), "purge", "--dir", d.Dir)
+	_, err := d.Run(l.t.Context(), "node", "purge", "--dir", d.Dir)
 	e2e.NoError(l.t, err)
 	e2e.NoError(l.t, os.RemoveAll(d.Dir))
-	l.run("node", "remove", "--force", d.Name)
+	l.run("node", "rm", "--force", d.Name)
 }
 
 func (l *ledger) replaceMachine(d *testbed.Machine) {

@@ -55,7 +55,7 @@ func (c *csiCluster) apply(from *e2e.Site, definition string) {
 	c.t.Helper()
 	file := filepath.Join(c.t.TempDir(), "service.json")
 	e2e.NoError(c.t, os.WriteFile(file, []byte(definition), 0o600))
-	from.CLI("service", "run", "--detach", file)
+	from.CLI("service", "run", "--wait=false", file)
 }
 
 // runPlugin runs a copy of a binary on every machine. The command finds it at /storage/plugin.
@@ -161,7 +161,7 @@ func TestCSIVolumeFollowsItsService_Long(t *testing.T) {
 	c, log := newFakeStorage(t, "koeln", "bonn")
 	holder, _ := c.awaitStarts(log, 1)
 	c.awaitOutput(c.all[1], "in use on "+holder.Name, "volume", "csi", "list")
-	c.awaitOutput(c.all[1], "is in use by task db.", "volume", "csi", "delete", "db")
+	c.awaitOutput(c.all[1], "is in use by task db.", "volume", "csi", "rm", "db")
 
 	f := e2e.Subscribe(t, c.all[0].Node, client.Protobuf, nil)
 	o := f.TakeOffer(c.other(holder).Name)
@@ -181,7 +181,7 @@ func TestCSIVolumeFollowsItsService_Long(t *testing.T) {
 	holder, version := c.awaitStarts(log, 2)
 	c.expectAttached("db", holder.Name)
 	next := c.other(holder)
-	next.CLI("drain", holder.Name, "--wait")
+	next.CLI("node", "drain", holder.Name, "--wait")
 	if at, _ := c.awaitStarts(log, 3); at != next || version != "2" {
 		t.Errorf("version %s runs on %s, want version 2 on %s", version, at.Name, next.Name)
 	}
@@ -189,7 +189,7 @@ func TestCSIVolumeFollowsItsService_Long(t *testing.T) {
 	c.awaitNoMounts(holder)
 
 	next.CLI("service", "scale", "db", "0")
-	c.awaitOutput(next, "deleted volume db", "volume", "csi", "delete", "db")
+	c.awaitOutput(next, "deleted volume db", "volume", "csi", "rm", "db")
 	c.expectAttached("db")
 	text, err := os.ReadFile(log)
 	e2e.NoError(t, err)
@@ -244,7 +244,7 @@ func TestCSIVolumeSurvivesFaults_Long(t *testing.T) {
 	c.expectAttached("db", holder.Name)
 
 	powerOff()
-	operator.CLI("gone", holder.Name)
+	operator.CLI("node", "gone", holder.Name)
 	at, version := c.awaitStarts(log, 4)
 	holder.PowerOn()
 	holder.StartDaemon(holder.Args...)

@@ -42,15 +42,15 @@ func TestCSIDriverHostPath(t *testing.T) {
 		"options": {"pluginName": "san", "capability": {"accessType": "block"}}}}]}}`)
 	c.awaitOutput(koeln, "written", "service", "logs", "raw")
 	koeln.CLI("service", "scale", "raw", "0")
-	c.awaitOutput(koeln, "deleted volume disk", "volume", "csi", "delete", "disk")
+	c.awaitOutput(koeln, "deleted volume disk", "volume", "csi", "rm", "disk")
 
-	koeln.CLI("drain", "bonn", "--wait")
+	koeln.CLI("node", "drain", "bonn", "--wait")
 	c.awaitNoMounts(bonn)
 	c.awaitOutput(koeln, "available", "volume", "csi", "list")
-	koeln.CLI("reactivate", "bonn")
+	koeln.CLI("node", "reactivate", "bonn")
 	c.awaitStarts(log, 3)
 	koeln.CLI("service", "scale", "db", "0")
-	c.awaitOutput(koeln, "deleted volume db", "volume", "csi", "delete", "db")
+	c.awaitOutput(koeln, "deleted volume db", "volume", "csi", "rm", "db")
 	if _, err := os.Stat(log); !os.IsNotExist(err) {
 		t.Errorf("the volume's data was not deleted: %v", err)
 	}
@@ -73,5 +73,5 @@ func TestCSIDriverMock(t *testing.T) {
 	}
 	c.awaitOutput(koeln, "in use on koeln", "volume", "csi", "list")
 	koeln.CLI("service", "scale", "db", "0")
-	c.awaitOutput(koeln, "deleted volume db", "volume", "csi", "delete", "db")
+	c.awaitOutput(koeln, "deleted volume db", "volume", "csi", "rm", "db")
 }

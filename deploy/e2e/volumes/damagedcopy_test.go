@@ -39,7 +39,7 @@ func startOrders(t *testing.T, binary, volume string) orders {
 	o := orders{ledger: &ledger{t: t, Cluster: cluster}}
 	o.run("service", "run", o.file(fmt.Sprintf(ordersService, o.Nodes[0].IP, volume)))
 	e2e.Await(t, "the files", func() bool {
-		out, err := e2e.TryCLI("exec", "--api", o.api(), "shop/db", "--", "cat", "data/customers")
+		out, err := e2e.TryCLI("task", "exec", "--api", o.api(), "shop/db", "--", "cat", "data/customers")
 		o.customers = string(out)
 		return err == nil && o.customers != ""
 	})
@@ -79,7 +79,7 @@ func (o orders) task() string {
 
 func (o orders) expectFiles(want ...string) {
 	o.t.Helper()
-	got := e2e.CLI(o.t, "exec", "--api", o.api(), o.task(), "--", "sh", "-c", "ls data; cat data/customers")
+	got := e2e.CLI(o.t, "task", "exec", "--api", o.api(), o.task(), "--", "sh", "-c", "ls data; cat data/customers")
 	if string(got) != strings.Join(append(want, o.customers), "\n") {
 		o.t.Errorf("got %q, want the files %q and the customers %q", got, want, o.customers)
 	}

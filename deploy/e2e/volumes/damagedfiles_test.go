@@ -77,9 +77,9 @@ func startUsedCluster(t *testing.T) *usedCluster {
 	voter.CLI("image", "push", e2e.ComposeImage(t))
 	for _, service := range []string{"db", "trashed"} {
 		voter.CLI("service", "run", file(service+".yaml", fmt.Sprintf(damageService, service)))
-		voter.CLI("exec", service, "--", "sh", "-c", "echo precious > /data/rows")
+		voter.CLI("task", "exec", service, "--", "sh", "-c", "echo precious > /data/rows")
 	}
-	voter.CLI("service", "stop", "trashed", "--wipe")
+	voter.CLI("service", "rm", "trashed", "--wipe")
 	voter.CLI("node", "settings", "set", "shops", "--node", "shop", "gc_delay=49h")
 	c := &usedCluster{t, voter, worker, filepath.Join(dir, "snapshot")}
 	c.recover()
@@ -166,7 +166,7 @@ func (c *usedCluster) recover() (causes string) {
 				return false
 			}
 		}
-		return prints("precious\nhunter2", "exec", "db", "--", "wget", "-qO-", "127.0.0.1:8080/rows", "127.0.0.1:8080/password") &&
+		return prints("precious\nhunter2", "task", "exec", "db", "--", "wget", "-qO-", "127.0.0.1:8080/rows", "127.0.0.1:8080/password") &&
 			prints(`"trashed"`, "volume", "list", "-o", "json") && prints("49h", "node", "show", "shop") &&
 			prints("", "network", "check", "office", "shop")
 	})

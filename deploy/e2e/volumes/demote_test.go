@@ -25,7 +25,7 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 	c.deploy("b", c.b.IP)
 	demote := func(d *e2e.Node, service string) {
 		e2e.NoError(t, os.MkdirAll(filepath.Join(d.Dir, "quorum.epoch-0", "log"), 0o700))
-		if out := d.AsAdmin("node", "demote", d.Name); !strings.Contains(out, "ca rotate") {
+		if out := d.AsAdmin("node", "demote", d.Name); !strings.Contains(out, "cluster ca rotate") {
 			t.Errorf("want advice on rotating keys, got:\n%s", out)
 		}
 		e2e.Await(t, "the deletion of the replicated state", func() bool {
@@ -33,7 +33,7 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 			return err == nil && len(left) == 0
 		})
 		e2e.Await(t, "the task on "+d.Name, func() bool {
-			_, err := c.voter.TryAs(c.voter.Token, "exec", service, "--", "cat", "/data/id")
+			_, err := c.voter.TryAs(c.voter.Token, "task", "exec", service, "--", "cat", "/data/id")
 			return err == nil
 		})
 		e2e.ExpectStart(t, c.shared, service, 1, true)
@@ -49,7 +49,7 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 		return err == nil && strings.Contains(out, "admin")
 	})
 	demote(c.b, "b")
-	if _, err := c.b.TryAs("", "service", "stop", "a"); err == nil {
+	if _, err := c.b.TryAs("", "service", "rm", "a"); err == nil {
 		t.Error("root on a demoted node has stopped another node's service")
 	}
 	if _, err := c.voter.TryAs("", "node", "demote", c.voter.Name); !strings.Contains(fmt.Sprint(err), "no other member") {
@@ -73,6 +73,6 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 		return strings.Contains(out, "--resources")
 	})
 	c.voter.AsAdmin("node", "accept", c.a.Name, "--resources")
-	e2e.Await(t, "the attribute", func() bool { return strings.Contains(c.voter.AsAdmin("agents", "-o", "json"), "nvme") })
+	e2e.Await(t, "the attribute", func() bool { return strings.Contains(c.voter.AsAdmin("node", "list", "-o", "json"), "nvme") })
 	e2e.ExpectStart(t, c.shared, "a", 1, true)
 }

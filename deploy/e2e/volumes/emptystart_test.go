@@ -27,7 +27,7 @@ func TestRebuiltClusterDoesNotStartEmpty_Long(t *testing.T) {
 		l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}})
 		d := l.AwaitLeader()
 		for name, onLoss := range map[string]string{"db": `""`, "auto": "restore", "wiped": "wait", "unwanted": "wait"} {
-			l.run("service", "run", "--detach", l.file(fmt.Sprintf(e2e.BackedUpService, name, "replicated", d.IP, l.shared, onLoss)))
+			l.run("service", "run", "--wait=false", l.file(fmt.Sprintf(e2e.BackedUpService, name, "replicated", d.IP, l.shared, onLoss)))
 			if !rebuilt {
 				e2e.Await(t, "a backup", func() bool {
 					e2e.ExpectStart(t, l.shared, name, 1, true)
@@ -41,8 +41,8 @@ func TestRebuiltClusterDoesNotStartEmpty_Long(t *testing.T) {
 	l.awaitOutput("muster volume restore /db", "service", "show", "db")
 	l.awaitOutput("muster service wipe /wiped", "service", "show", "wiped")
 	changed := fmt.Sprintf(e2e.BackedUpService, "db", "replicated", l.Nodes[0].IP, l.shared, "wait")
-	l.run("service", "run", "--detach", l.file(strings.Replace(changed, "mem: 32", "mem: 48", 1)))
-	l.run("service", "stop", "unwanted", "--wipe")
+	l.run("service", "run", "--wait=false", l.file(strings.Replace(changed, "mem: 32", "mem: 48", 1)))
+	l.run("service", "rm", "unwanted", "--wipe")
 	l.run("volume", "restore", "db")
 	e2e.ExpectStart(t, l.shared, "db", 2, true)
 	l.run("service", "wipe", "wiped", "0")
@@ -89,7 +89,7 @@ func TestWholeDiskKeepsTrashUntilItNeedsTheSpace_Long(t *testing.T) {
 	e2e.ExpectStart(t, l.shared, "db", 2, false)
 	first := l.awaitVolumes(1, "trashed")[0]
 	l.reject("wipe it first", "volume", "undelete", first.Entry)
-	l.run("service", "stop", "db", "--wipe")
+	l.run("service", "rm", "db", "--wipe")
 	l.awaitVolumes(2, "trashed")
 	l.run("volume", "undelete", first.Entry)
 	e2e.NoError(t, os.WriteFile(filepath.Join(l.shared, "big"), nil, 0o644))

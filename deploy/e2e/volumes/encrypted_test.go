@@ -71,7 +71,7 @@ func TestEncryptedBackupsAndSnapshotsSurviveLosses(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	office := l.otherThan(shop)
-	offline("purge", "--dir", office.Dir)
+	offline("node", "purge", "--dir", office.Dir)
 	e2e.NoError(t, os.RemoveAll(office.Dir))
 	offline("cluster", "snapshot", "restore", "s3://backups/shop", "--key", laptop+"cluster.key", "--dir", office.Dir, "--confirm", "muster")
 	e2e.NoError(t, office.Start())

@@ -200,7 +200,7 @@ func TestClusterOutlivesReadOnlyDisk(t *testing.T) {
 	t.Logf("%s", c.other.CLI("node", "drain", c.victim.Name, "--move-volumes"))
 	c.awaitEvacuation("db")
 	if !slices.ContainsFunc(c.other.Node.Service("db").Tasks, func(i e2e.Instance) bool {
-		return strings.TrimSpace(string(c.other.CLI("exec", i.ID, "--", "cat", "data/id"))) == db
+		return strings.TrimSpace(string(c.other.CLI("task", "exec", i.ID, "--", "cat", "data/id"))) == db
 	}) {
 		t.Error("no instance has the data from the failed disk")
 	}

@@ -120,6 +120,12 @@ func (l *ledger) volumes(state string) (list []e2e.ServiceVolume) {
 	return slices.DeleteFunc(list, func(v e2e.ServiceVolume) bool { return v.State != state })
 }
 
+// retainedCopy returns the ID of the only copy that a move or a restore has retained.
+func (l *ledger) retainedCopy() string {
+	l.t.Helper()
+	return e2e.OnlyCopy(l.t, []byte(l.run("service", "volumes", "-o", "json")), "retained")
+}
+
 // host returns the daemon that runs the instance.
 func (l *ledger) host() *testbed.Machine {
 	l.t.Helper()
@@ -142,11 +148,11 @@ func TestVolumeResizeMoveAndRestore_Long(t *testing.T) {
 	t.Parallel()
 	l := newLedger(t, 3)
 	changed := func(old, next string) string { return l.file(strings.Replace(l.definition, old, next, 1)) }
-	for _, verb := range []string{"plan", "run"} {
-		l.reject("does not fit (mem: at most 4096", "service", verb, changed("mem: 64", "mem: 5000"))
-		l.reject("more disk are needed", "service", verb, changed("size: 64", "size: 5000"))
-		l.reject("has 20 MiB of data", "service", verb, changed("size: 64", "size: 10"))
-		l.reject("move it first", "service", verb, changed("cpus:", "constraints: [[hostname, IS, none]]\ncpus:"))
+	for _, mode := range []string{"--dry-run", "--dry-run=false"} {
+		l.reject("does not fit (mem: at most 4096", "service", "run", mode, changed("mem: 64", "mem: 5000"))
+		l.reject("more disk are needed", "service", "run", mode, changed("size: 64", "size: 5000"))
+		l.reject("has 20 MiB of data", "service", "run", mode, changed("size: 64", "size: 10"))
+		l.reject("move it first", "service", "run", mode, changed("cpus:", "constraints: [[hostname, IS, none]]\ncpus:"))
 	}
 	l.run("service", "run", changed("size: 64", "size: 32"))
 	if shown := l.run("service", "volumes"); !strings.Contains(shown, "data (32 MiB)") {
@@ -163,12 +169,11 @@ func TestVolumeResizeMoveAndRestore_Long(t *testing.T) {
 	if l.host() != target || len(l.volumes("retained")) != 1 {
 		t.Fatalf("want the instance on %s and one retained volume:\n%s", target.Name, l.run("service", "volumes"))
 	}
-	l.reject("--revert", "service", "move", "db", "--cancel")
-	l.reject("lose every write", "service", "move", "db", "--revert")
+	l.reject("to go back", "service", "move", "db", "--cancel")
 	switchedBefore := l.lastAck()
-	t.Log(l.run("service", "move", "db", "--revert", "--yes"))
+	t.Log(l.run("volume", "recover", l.retainedCopy()))
 	l.expectRewind("going back", switchedAfter, switchedBefore)
-	t.Log(l.run("service", "move", "db", "--confirm"))
+	t.Log(l.run("volume", "rm", l.retainedCopy()))
 
 	backup, before := filepath.Join(t.TempDir(), "db.tar.zst"), l.lastAck()
 	t.Log(l.run("volume", "backup", "db", backup))
@@ -182,15 +187,15 @@ func TestVolumeResizeMoveAndRestore_Long(t *testing.T) {
 	t.Log(l.run("volume", "restore", "db", backup))
 	l.expectRewind("the restore", before, after)
 
-	l.run("drain", source.Name, "--move-volumes", "--wait")
+	l.run("node", "drain", source.Name, "--move-volumes", "--wait")
 	e2e.Await(t, "a leader that is not drained", func() bool {
 		m, err := l.Running()[0].Members(t.Context())
 		return err == nil && m.LeaderName() != "" && m.LeaderName() != source.Name
 	})
 	l.expectNoLoss("the drain")
 	t.Log(l.run("service", "show", "db"))
-	l.run("reactivate", source.Name)
-	l.run("service", "stop", "db", "--wipe")
+	l.run("node", "reactivate", source.Name)
+	l.run("service", "rm", "db", "--wipe")
 	e2e.Await(t, "the deletion of all volumes", func() bool {
 		return !slices.ContainsFunc(l.Machines, func(d *testbed.Machine) bool {
 			left, err := filepath.Glob(filepath.Join(d.Dir, "*", "volumes", "roles", "*", "*"))
@@ -313,7 +318,7 @@ func TestMoveSurvivesKills_Long(t *testing.T) {
 		if l.host() != target {
 			t.Fatalf("after %s, the instance is on %s, want %s", what, l.host().Name, target.Name)
 		}
-		l.run("service", "move", "db", "--confirm")
+		l.run("volume", "rm", l.retainedCopy())
 	}
 }
 
@@ -334,6 +339,6 @@ func TestRestoreSurvivesKills_Long(t *testing.T) {
 		l.interrupt(kill[1], victim, nil, "volume", "restore", "db", backup)
 		e2e.Await(t, "the first write on the restored volume", func() bool { return len(l.awaitWrites()) > 0 })
 		l.expectRewind(what, before, after)
-		l.run("volume", "restore", "db", "--confirm")
+		l.run("volume", "rm", l.retainedCopy())
 	}
 }

@@ -36,7 +36,7 @@ func TestDeployerUsesACopyWithoutItsSource_Long(t *testing.T) {
 	if out := team.Must("volume", "backup", "shop/db", file, "--node", shop.IP); !strings.Contains(out, standby.Name) {
 		t.Errorf("got %q, want a backup of the copy %s", out, standby.Name)
 	}
-	t.Log(team.Must("volume", "backup", "--verify", standby.Name))
+	t.Log(team.Must("volume", "verify", standby.Name))
 	team.MustFail("muster service run FILE --wait=false", "volume", "recover", "shop/db")
 	team.Must("service", "run", l.file(definition), "--wait=false")
 	await(`"ready"`, "volume", "show", "shop/db", "-o", "json")

@@ -56,7 +56,7 @@ func TestWorkRunsOnlyInThePoolsThatItNames_Long(t *testing.T) {
 	if repeated := l.awaitWrites(); len(repeated) > 0 {
 		t.Errorf("the database lost the writes %v", repeated)
 	}
-	l.reject("in the pool shops", "service", "move", "/db", "--revert", "--yes")
+	l.reject("in the pool shops", "volume", "recover", l.retainedCopy())
 
 	token := d.NewJoinToken("--role", "worker", "--pool", "shops", "--label", "country=se")
 	_, err = e2e.TryCLI("join", token.Token, "--dir", filepath.Join(t.TempDir(), "node"), "--no-mdns", "--name", "new")

@@ -32,7 +32,7 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 		t.Log("checking after", after)
 		c.expectProven()
 		for service, n := range starts {
-			voter.AsAdmin("exec", service, "--", "cat", "/data/id")
+			voter.AsAdmin("task", "exec", service, "--", "cat", "/data/id")
 			e2e.ExpectStart(t, c.shared, service, n, true)
 		}
 	}
@@ -41,7 +41,7 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 	deploy("offline", c.b)
 	c.deploy("trashed", c.a.IP)
 	e2e.ExpectStart(t, c.shared, "trashed", 1, true)
-	voter.AsAdmin("service", "stop", "trashed", "--wipe")
+	voter.AsAdmin("service", "rm", "trashed", "--wipe")
 	c.awaitVolumes(1, "trashed")
 
 	c.b.Kill()
@@ -54,13 +54,13 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 	c.b.MustStart()
 	expectUndisturbed("securing")
 
-	voter.AsAdmin("ca", "rotate", "--overlap", "1h")
+	voter.AsAdmin("cluster", "ca", "rotate", "--overlap", "1h")
 	deploy("secured", c.b)
 	c.restartDaemons()
 	expectUndisturbed("a CA rotation and a restart of all daemons")
 
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	voter.AsAdmin("snapshot", "save", snapshot)
+	voter.AsAdmin("cluster", "snapshot", "save", snapshot)
 	voter.AsAdmin("service", "restart", "online")
 	starts["online"]++
 	e2e.ExpectStart(t, c.shared, "online", 2, true)
@@ -70,11 +70,11 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 		starts[service]++
 		e2e.ExpectStart(t, c.shared, service, 2, true)
 	}
-	voter.CLI("snapshot", "restore", snapshot, "--dir", voter.Dir, "--confirm", "muster")
+	voter.CLI("cluster", "snapshot", "restore", snapshot, "--dir", voter.Dir, "--confirm", "muster")
 	voter.MustStart()
 	expectUndisturbed("offline restarts and a snapshot restore")
 
-	voter.AsAdmin("service", "stop", "secured", "--wipe")
+	voter.AsAdmin("service", "rm", "secured", "--wipe")
 	e2e.Await(t, "the wipe", func() bool { return strings.Count(voter.AsAdmin("volume", "list", "-o", "json"), `"trashed"`) == 2 })
 	deploy("later", c.b) // the agent evicts proofs when it gets new ones
 	voter.AsAdmin("volume", "undelete", "secured")
@@ -85,7 +85,9 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 	// A volume that was in the trash when the cluster was secured has no proof.
 	undeleted := make(chan error, 1)
 	go func() { _, err := voter.TryAs(voter.Token, "volume", "undelete", "trashed"); undeleted <- err }()
-	e2e.Await(t, "the remedy", func() bool { return strings.Contains(voter.AsAdmin("agents"), "muster node accept") })
+	e2e.Await(t, "the remedy", func() bool {
+		return strings.Contains(voter.AsAdmin("node", "list", "-o", "wide"), "muster node accept")
+	})
 	voter.AsAdmin("node", "accept", c.a.Name)
 	e2e.NoError(t, <-undeleted)
 	c.deploy("trashed", c.a.IP)
@@ -103,7 +105,7 @@ func TestSecuredWorkerUsesCSIVolume(t *testing.T) {
 	self, err := os.Executable()
 	e2e.NoError(t, err)
 	e2e.NoError(t, exec.Command("cp", self, filepath.Join(l.shared, "plugin")).Run())
-	voter.AsAdmin("deactivate", voter.Name)
+	voter.AsAdmin("node", "deactivate", voter.Name)
 	voter.AsAdmin("service", "run", l.file(fmt.Sprintf(`{id: /san, mode: global, cpus: 0.1, mem: 256,
   cmd: "%s=$HOST exec /storage/plugin", csiPlugin: {name: san, type: both},
   container: {volumes: [{containerPath: /storage, hostPath: %q}]}}`, csiPluginNode, l.shared)))
@@ -120,5 +122,5 @@ func TestSecuredWorkerUsesCSIVolume(t *testing.T) {
 		voter.MustStart()
 		e2e.Await(t, "the leader", func() bool { return voter.GetJSON(t.Context(), "/v2/apps", new(any)) == nil })
 	}
-	voter.AsAdmin("service", "stop", "db")
+	voter.AsAdmin("service", "rm", "db")
 }

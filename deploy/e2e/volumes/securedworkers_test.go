@@ -65,7 +65,7 @@ func (c *workerCluster) expectProven() {
 	var metrics map[string]float64
 	e2e.NoError(c.t, c.AwaitLeader().GetJSON(c.t.Context(), "/metrics/snapshot", &metrics))
 	if n := metrics["master/rejected_agent_claims"]; n > 0 {
-		c.t.Fatalf("the leader has rejected %g claims:\n%s", n, c.voter.AsAdmin("agents"))
+		c.t.Fatalf("the leader has rejected %g claims:\n%s", n, c.voter.AsAdmin("node", "list", "-o", "wide"))
 	}
 }
 
@@ -82,7 +82,7 @@ func TestSecuredWorkersUseSecretsImagesAndVolumes_Long(t *testing.T) {
 	t.Parallel()
 	c := newWorkerCluster(t, e2e.StartClusterWith)
 	c.a.AsAdmin("image", "push", e2e.ComposeImage(t))
-	c.voter.AsAdmin("deactivate", c.a.Name)
+	c.voter.AsAdmin("node", "deactivate", c.a.Name)
 	c.deploy("db", c.a.IP+"|"+c.b.IP)
 	e2e.ExpectStart(t, c.shared, "db", 1, true)
 	if got, err := os.ReadFile(filepath.Join(c.shared, "db")); !strings.HasPrefix(string(got), "hunter2-oslo-") {
@@ -95,16 +95,17 @@ func TestSecuredWorkersUseSecretsImagesAndVolumes_Long(t *testing.T) {
 	}
 	c.a.AsAdmin("image", "save", "box", archive)
 
-	c.voter.AsAdmin("reactivate", c.a.Name)
+	c.voter.AsAdmin("node", "reactivate", c.a.Name)
 	c.voter.AsAdmin("service", "move", "db", "--to", c.a.Name)
 	e2e.ExpectStart(t, c.shared, "db", 2, true)
-	c.voter.AsAdmin("service", "move", "db", "--confirm")
+	volumes := c.voter.AsAdmin("service", "volumes", "db", "-o", "json")
+	c.voter.AsAdmin("volume", "rm", e2e.OnlyCopy(t, []byte(volumes), "retained"))
 	c.b.AsAdmin("volume", "backup", "db")
 	c.b.AsAdmin("volume", "restore", "db")
 	e2e.ExpectStart(t, c.shared, "db", 3, true)
 
 	c.restartDaemons()
 	c.expectProven()
-	c.voter.AsAdmin("exec", "db", "--", "cat", "/data/id")
+	c.voter.AsAdmin("task", "exec", "db", "--", "cat", "/data/id")
 	e2e.ExpectStart(t, c.shared, "db", 3, true)
 }

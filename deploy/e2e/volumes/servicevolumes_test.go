@@ -29,7 +29,7 @@ func databaseOutput(d *e2e.Node) (line string) {
 		if len(s.Tasks) != 1 || s.Tasks[0].State != "TASK_RUNNING" || len(s.Deployments) > 0 {
 			return false
 		}
-		out, err := e2e.TryCLI("logs", s.Tasks[0].ID, "--api", d.API())
+		out, err := e2e.TryCLI("task", "logs", s.Tasks[0].ID, "--api", d.API())
 		line = string(out)
 		return err == nil && strings.HasSuffix(line, "\n")
 	})
@@ -73,16 +73,20 @@ func TestVolumeStaysWithItsInstance_Long(t *testing.T) {
 	expectFirst("growing")
 
 	host := serviceVolumes(d)[0].Host
-	warning, err := exec.Command(e2e.Binary, "drain", host, "--wait", "--api", d.API()).CombinedOutput()
+	warning, err := exec.Command(e2e.Binary, "node", "drain", host, "--wait", "--api", d.API()).CombinedOutput()
 	if err != nil || !strings.Contains(string(warning), "warning: instance 0 of /db") {
 		t.Errorf("expected muster drain to warn about the instance with a volume: %v\n%s", err, warning)
 	}
-	run("reactivate", host)
+	run("node", "reactivate", host)
 	expectFirst("a drain")
 
-	run("service", "attach", "db", "1", "0")
+	attachSpare := func() {
+		volumes := d.CLI("service", "volumes", "db", "-o", "json", "--api", d.API())
+		run("volume", "recover", e2e.OnlyCopy(t, volumes, "spare"), "--index", "0")
+	}
+	attachSpare()
 	e2e.Await(t, "the spare volume to be in use", func() bool { return databaseOutput(d) != first })
-	run("service", "attach", "db", "1", "0")
+	attachSpare()
 	e2e.Await(t, "the first volume to be in use again", func() bool { return databaseOutput(d) == first })
 	run("service", "wipe", "db", "1")
 	e2e.Await(t, "the spare volume to be destroyed", func() bool { return len(serviceVolumes(d)) == 1 })
@@ -94,14 +98,14 @@ func TestDrainReplacesServiceFirstAndLetsJobFinish(t *testing.T) {
 	d := e2e.StartCluster(t, 3).AwaitLeader()
 	run := func(args ...string) []byte { return d.CLI(append(args, "--api", d.API())...) }
 	const waitForGate = "until test -e gate; do sleep 0.1; done"
-	openGate := func(task string) { d.CLI("exec", "--api", d.API(), task, "--", "touch", "gate") }
+	openGate := func(task string) { d.CLI("task", "exec", "--api", d.API(), task, "--", "touch", "gate") }
 	d.RunService(`
 id: /web
 cmd: exec sleep 9999
 cpus: 0.1
 mem: 32
 healthChecks: [{protocol: COMMAND, command: {value: test -e gate}, delaySeconds: 0, intervalSeconds: 0.2}]
-`, "--detach")
+`, "--wait=false")
 	var old e2e.Instance
 	e2e.Await(t, "the first instance to run", func() bool {
 		if tasks := d.Service("web").Tasks; len(tasks) == 1 {
@@ -132,7 +136,7 @@ run:
 		return d.GetJSON(t.Context(), "/v1/jobs/report/runs", &runs) == nil && len(runs) == 1 && runs[0].Status == "ACTIVE"
 	})
 
-	run("drain", old.Host)
+	run("node", "drain", old.Host)
 	e2e.Await(t, "the replacement to run", func() bool {
 		tasks := d.Service("web").Tasks
 		return len(tasks) == 2 && tasks[1].State == "TASK_RUNNING"
@@ -141,9 +145,9 @@ run:
 		t.Errorf("the old instance must serve until its replacement is healthy: %+v", s)
 	}
 	openGate(d.Service("web").Tasks[1].ID)
-	_, err := e2e.TryCLI("exec", "--api", d.API(), runs[0].Tasks[0].ID, "--", "touch", "gate")
+	_, err := e2e.TryCLI("task", "exec", "--api", d.API(), runs[0].Tasks[0].ID, "--", "touch", "gate")
 	e2e.NoError(t, e2e.UnlessKilled(err))
-	run("drain", old.Host, "--wait")
+	run("node", "drain", old.Host, "--wait")
 	if s := d.Service("web"); len(s.Tasks) != 1 || s.Tasks[0].Host == old.Host || s.Healthy != 1 {
 		t.Errorf("wrong service status after the drain: %+v", s)
 	}

@@ -28,14 +28,14 @@ func TestComposeVolumeKeepsItsStandbyCopy(t *testing.T) {
 	up()
 	run("compose", "-f", p.File, "down")
 	up()
-	run("exec", "shop/db", "--", "sh", "-c", "echo row >/v/table")
+	run("task", "exec", "shop/db", "--", "sh", "-c", "echo row >/v/table")
 	if last := awaitCopy(t, run, "shop/db", "standby", time.Now()); last.Name != first.Name || last.Lineage != first.Lineage {
 		t.Fatalf("the standby copy has changed from %+v to %+v", first, last)
 	}
-	run("service", "attach", "shop/db", first.Name, "0")
+	run("volume", "recover", first.Name, "--index", "0")
 	up()
 	live := awaitCopy(t, run, "shop/db", "live", time.Time{})
-	if got := run("exec", "shop/db", "--", "cat", "/v/table"); got != "row\n" || live.Name != first.Name {
+	if got := run("task", "exec", "shop/db", "--", "cat", "/v/table"); got != "row\n" || live.Name != first.Name {
 		t.Errorf("got %q from %+v, want the row from %+v", got, live, first)
 	}
 }
@@ -97,7 +97,7 @@ func TestRestoredSnapshotLeavesTaskOnNewerGroupVolume(t *testing.T) {
 			o.run("volume", "recover", "shop/db")
 			task := o.task()
 			used := awaitCopy(t, o.run, "shop/db", "live", time.Time{})
-			e2e.CLI(t, "exec", "--api", o.api(), task, "--", "touch", "data/refunds")
+			e2e.CLI(t, "task", "exec", "--api", o.api(), task, "--", "touch", "data/refunds")
 
 			leader := o.Nodes[0]
 			leader.Kill()

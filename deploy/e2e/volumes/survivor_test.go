@@ -81,7 +81,7 @@ func (l *ledger) attachOrphan(service string) {
 	e2e.ParseJSON(l.t, []byte(l.run("service", "volumes", service, "-o", "json")), &all)
 	for _, v := range all {
 		if v.State == "orphaned" {
-			l.run("service", "attach", service, v.InstanceID, "0")
+			l.run("volume", "recover", v.InstanceID, "--index", "0", "--wait=false")
 		}
 	}
 }
@@ -92,7 +92,7 @@ func TestShopRestoresAVolumeThatReservesMostOfItsDisk(t *testing.T) {
 	l.run("service", "run", l.withoutBackups("till", "global", shop.IP, 300))
 	e2e.ExpectStart(t, l.shared, "till", 1, true)
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "till")
-	shop.AsAdmin("exec", "till", "--", "sh", "-c", "head -c 2097152 /dev/urandom >data/random")
+	shop.AsAdmin("task", "exec", "till", "--", "sh", "-c", "head -c 2097152 /dev/urandom >data/random")
 	l.run("volume", "backup", "till", file)
 	e2e.NoError(t, os.Truncate(file, 1<<20)) // after the manifest, so that the restore starts
 	l.reject("failed", "volume", "restore", "till", file)
@@ -107,9 +107,9 @@ func TestShopRestoresAVolumeThatReservesMostOfItsDisk(t *testing.T) {
 	if starts, err := os.ReadFile(filepath.Join(l.shared, "till")); !strings.Contains(string(starts), "imported") {
 		t.Fatalf("got %q, %v, want the tar file's data", starts, err)
 	}
-	l.run("volume", "restore", "till", "--revert", "--yes")
+	l.run("volume", "recover", l.retainedCopy())
 	e2e.ExpectStart(t, l.shared, "till", 3, true)
-	l.run("volume", "restore", "till", "--confirm", "--erase")
+	l.run("volume", "rm", l.retainedCopy(), "--erase")
 
 	l.run("service", "wipe", "till", "0")
 	e2e.ExpectStart(t, l.shared, "till", 4, false)

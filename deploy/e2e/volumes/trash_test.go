@@ -37,14 +37,14 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 	l := newLedger(t, 2)
 	first := l.lastAck()
 	l.run("service", "move", "db", "--to", l.otherThan(l.host()).Name)
-	l.run("service", "move", "db", "--confirm")
+	l.run("volume", "rm", l.retainedCopy())
 	old, moved := l.awaitVolumes(1, "trashed")[0], l.lastAck()
 
 	l.definition += "  - {containerPath: files, mode: RW, groupVolume: files}\n"
 	l.run("service", "run", l.file(l.definition))
 	l.reject("is in use", "volume", "rm", "/files")
 	current := l.volumes("in use")[0]
-	l.run("service", "stop", "db", "--wipe")
+	l.run("service", "rm", "db", "--wipe")
 	l.run("volume", "rm", "/files")
 	l.awaitVolumes(3, "trashed")
 	t.Log(l.run("volume", "list"))
@@ -61,7 +61,7 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 
 	l.run("service", "wipe", "db", current.InstanceID)
 	kept := l.awaitVolumes(1, "trashed")[0]
-	l.run("service", "stop", "db", "--wipe", "--erase")
+	l.run("service", "rm", "db", "--wipe", "--erase")
 	l.awaitVolumes(0, "wiping")
 	if left := l.awaitVolumes(1, "trashed")[0]; left != kept {
 		t.Errorf("after --erase, the trash holds %v, want only the earlier entry %v", left, kept)
@@ -90,7 +90,7 @@ func testWipeOnFullNode(t *testing.T, nodes int) {
 	l := &ledger{t: t, shared: t.TempDir()}
 	l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: nodes, Dir: top, Args: []string{"--host-path-volumes", l.shared}})
 	if l.AwaitLeader(); nodes > 1 {
-		l.run("deactivate", "node1")
+		l.run("node", "deactivate", "node1")
 	}
 	l.run("service", "run", l.file(strings.Replace(ledgerService, "SHARED", l.shared, 1)))
 	l.awaitWrites()
@@ -98,7 +98,7 @@ func testWipeOnFullNode(t *testing.T, nodes int) {
 	e2e.NoError(t, os.Remove(filepath.Join(dir, "containers", ".spare"))) // as if another writer had taken that space
 	e2e.FillDisk(t, dir)
 	e2e.Await(t, "the full disk to be reported", func() bool {
-		return strings.Contains(l.run("agents", "-o", "json"), "is full")
+		return strings.Contains(l.run("node", "list", "-o", "json"), "is full")
 	})
 	l.run("service", "wipe", "db", "0")
 	if after := l.awaitVolumes(1, "in use")[0]; after.ID == before.ID {

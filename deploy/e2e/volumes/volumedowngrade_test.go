@@ -21,7 +21,7 @@ func (l *ledger) switchBinary(program, snapshot string) {
 		d.Muster = program
 	}
 	if d := l.Nodes[0]; snapshot != "" {
-		_, err := d.Run(l.t.Context(), "snapshot", "restore", snapshot, "--dir", d.Dir, "--confirm", "muster")
+		_, err := d.Run(l.t.Context(), "cluster", "snapshot", "restore", snapshot, "--dir", d.Dir, "--confirm", "muster")
 		e2e.NoError(l.t, err)
 	}
 	for _, d := range l.Nodes {
@@ -38,14 +38,14 @@ func TestRollbackDoesNotStartOnPreviousVolume(t *testing.T) {
 	})
 	l.AwaitLeader().RunService(strings.Replace(ledgerService, "SHARED", l.shared, 1))
 	l.awaitWrites()
-	_, err := l.Nodes[0].Run(t.Context(), "snapshot", "save", snapshot, "--api", l.api())
+	_, err := l.Nodes[0].Run(t.Context(), "cluster", "snapshot", "save", snapshot, "--api", l.api())
 	e2e.NoError(t, err)
 	l.switchBinary(e2e.Binary, "")
 	l.run("service", "move", "db", "--to", l.otherThan(l.host()).Name)
 	l.expectNoLoss("the move")
 	l.switchBinary(earlier, snapshot)
 	l.awaitOutput("has been replaced", "service", "show", "db")
-	l.run("service", "attach", "db", l.volumes("orphaned")[0].InstanceID, "0")
+	l.run("volume", "recover", l.volumes("orphaned")[0].InstanceID, "--index", "0")
 	l.awaitOutput("1/1", "service", "list")
 	l.expectNoLoss("the rollback")
 }
@@ -53,10 +53,10 @@ func TestRollbackDoesNotStartOnPreviousVolume(t *testing.T) {
 func TestDowngradeDoesNotExposeTrashOfWholeDisk(t *testing.T) {
 	t.Parallel()
 	l := newWholeDiskLedger(t, e2e.StartUnsecuredCluster)
-	l.run("service", "stop", "db", "--wipe")
+	l.run("service", "rm", "db", "--wipe")
 	l.awaitVolumes(1, "trashed")
 	l.switchBinary(e2e.Release(t, release.Format3), "")
-	l.run("service", "run", "--detach", l.file(l.definition))
+	l.run("service", "run", "--wait=false", l.file(l.definition))
 	e2e.Await(t, "the disk to be rejected", func() bool {
 		log, err := os.ReadFile(l.Nodes[0].Log)
 		return err == nil && strings.Contains(string(log), "the disk holds deleted volumes")

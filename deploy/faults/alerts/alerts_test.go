@@ -178,7 +178,7 @@ func (t *trial) breakWorkloads([]schedule.Kind) {
 	t.muster("job", "run", writeFile(t.T, "{id: report, run: {cmd: exit 1, cpus: 0.1, mem: 32}}"))
 	t.muster("job", "start", "report")
 	t.inject(schedule.Restore, t.others[0]) // destroys only this machine
-	t.muster("node", "remove", lost, "--force")
+	t.muster("node", "rm", lost, "--force")
 
 	awaitAlert(t.T, "failed job", "MusterJobFailed", "report")
 	awaitAlert(t.T, "no matching node", "MusterServiceDown", "/till")

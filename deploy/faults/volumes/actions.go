@@ -25,11 +25,27 @@ var actions = map[string]action{
 
 // confirm deletes the volumes that an instance's last move has retained, so that it can move again.
 func (t *trial) confirm(ctx context.Context, i instance) error {
-	moves, err := t.list(ctx, "moves")
-	if slices.ContainsFunc(moves, func(m item) bool { return m.instance() == i && m.Phase == "switched" }) {
-		t.try(ctx, "service move %s --confirm", i.args())
+	switched, err := t.switchedMoves(ctx, i)
+	for _, m := range switched {
+		t.tryPost(ctx, "/v2/moves/"+m.ID+"/confirm")
 	}
 	return errors.Join(err, t.removeDiverged(ctx, i))
+}
+
+// confirmRelated deletes the volumes that the moves of a service and of its group volumes have retained.
+func (t *trial) confirmRelated(ctx context.Context, service string) error {
+	var response struct{ Moves []item }
+	err := t.get(ctx, "/v2/moves?related=true&service="+service, &response)
+	for _, m := range response.Moves {
+		t.tryPost(ctx, "/v2/moves/"+m.ID+"/confirm")
+	}
+	return err
+}
+
+// switchedMoves returns the moves and restores of an instance that have finished, and have not been confirmed.
+func (t *trial) switchedMoves(ctx context.Context, i instance) ([]item, error) {
+	moves, err := t.list(ctx, "moves")
+	return slices.DeleteFunc(moves, func(m item) bool { return m.instance() != i || m.Phase != "switched" }), err
 }
 
 // removeDiverged deletes the retained copies that a confirmation keeps.
@@ -61,7 +77,7 @@ func (t *trial) startMove(ctx context.Context, i instance) error {
 		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(t.machines[:]), func(m *machine) bool { return m.Name == host })
-	t.try(ctx, "service move %s --detach --to %s", i.args(), pick(t, others).Name)
+	t.try(ctx, "service move %s --wait=false --to %s", i.args(), pick(t, others).Name)
 	return nil
 }
 
@@ -96,8 +112,14 @@ func (t *trial) revert(ctx context.Context) error {
 	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i), testbed.Pause(ctx, writeTime)); err != nil {
 		return err
 	}
+	switched, err := t.switchedMoves(ctx, i)
+	switched = slices.DeleteFunc(switched, func(m item) bool { return m.RetainedInstanceID == "" })
+	if err != nil || len(switched) == 0 {
+		return err
+	}
+	last := slices.MaxFunc(switched, func(a, b item) int { return a.StartedAt.Compare(b.StartedAt) })
 	t.journal.record("revert", i, nil)
-	t.try(ctx, "service move %s --revert --yes", i.args())
+	t.tryPost(ctx, "/v2/moves/"+last.ID+"/revert")
 	return nil
 }
 
@@ -169,7 +191,7 @@ func (t *trial) restore(ctx context.Context) error {
 	}
 	b := pick(t, t.backups[i])
 	t.journal.record("restore", i, b.data)
-	t.try(ctx, "volume restore %s %s --detach", i.args(), b.url)
+	t.try(ctx, "volume restore %s %s --wait=false", i.args(), b.url)
 	return errors.Join(t.saveSnapshot(ctx), t.awaitMove(ctx, i))
 }
 
@@ -179,7 +201,7 @@ func (t *trial) scale(ctx context.Context) error {
 }
 
 func (t *trial) scaleUp(ctx context.Context) error {
-	return errors.Join(t.insist(ctx, "service scale db 1 --detach"), t.insist(ctx, "service scale files 2 --detach"))
+	return errors.Join(t.insist(ctx, "service scale db 1 --wait=false"), t.insist(ctx, "service scale files 2 --wait=false"))
 }
 
 // drain drains any machine, either with its volumes or while a move may be using it.
@@ -196,10 +218,10 @@ func (t *trial) drain(ctx context.Context) error {
 			return err
 		}
 	}
-	t.try(ctx, "drain %s --wait --deadline 3s %s", name, flag)
+	t.try(ctx, "node drain %s --wait --deadline 3s %s", name, flag)
 	return retry(ctx, func() error {
-		t.try(ctx, "deactivate %s", name) // reactivate would fail if the drain did
-		_, err := t.command(ctx, "reactivate %s", name)
+		t.try(ctx, "node deactivate %s", name) // reactivate would fail if the drain did
+		_, err := t.command(ctx, "node reactivate %s", name)
 		return err
 	})
 }

@@ -133,7 +133,9 @@ func (t *trial) moveShared(ctx context.Context) error {
 	for _, to := range []*machine{pick(t, t.machines[1:]), t.machines[0]} {
 		refused := false
 		if err := retry(ctx, func() error {
-			t.try(ctx, "service move %s --confirm", writer)
+			if err := t.confirmRelated(ctx, writer); err != nil {
+				return err
+			}
 			_, err := t.command(ctx, "service move %s --to %s", writer, to.Name)
 			if refused = err != nil && to != t.machines[0] && justifiedRefusal.MatchString(err.Error()); refused {
 				return nil

@@ -97,8 +97,8 @@ func (t *trial) attachCopies(ctx context.Context) error {
 		if err := t.awaitReachable(ctx, i); err != nil {
 			return err
 		}
-		service, index, _ := strings.Cut(string(i), "-")
-		return errors.Join(t.insist(ctx, "service attach %s %s %s", service, id, index), t.awaitMove(ctx, i))
+		_, index, _ := strings.Cut(string(i), "-")
+		return errors.Join(t.insist(ctx, "volume recover %s --index %s", id, index), t.awaitMove(ctx, i))
 	}
 	standby, err := t.prepareStandby(ctx, i)
 	if err != nil {

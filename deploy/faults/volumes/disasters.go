@@ -41,8 +41,8 @@ func (t *trial) loseMachine(ctx context.Context) error {
 	if err := errors.Join(m.powerOff(), m.Release(), os.Remove(m.image())); err != nil {
 		return err
 	}
-	if err := errors.Join(t.insist(ctx, "gone %s", m.Name), t.addMachine(ctx, t.subject, t.muster),
-		t.insist(ctx, "node remove %s --force", m.Name), testbed.Pause(ctx, t.linger)); err != nil {
+	if err := errors.Join(t.insist(ctx, "node gone %s", m.Name), t.addMachine(ctx, t.subject, t.muster),
+		t.insist(ctx, "node rm %s --force", m.Name), testbed.Pause(ctx, t.linger)); err != nil {
 		return err
 	}
 	for i, want := range lost {
@@ -86,7 +86,7 @@ func (t *trial) prepareLoss(ctx context.Context, i instance) (oracle.Data, error
 func (t *trial) saveSnapshot(ctx context.Context) error {
 	file := t.path(fmt.Sprintf("%d.snapshot", len(t.snapshots)))
 	t.snapshots = append(t.snapshots, file)
-	return t.insist(ctx, "snapshot save %s", file)
+	return t.insist(ctx, "cluster snapshot save %s", file)
 }
 
 // restoreAnySnapshot moves an instance, and then restores any snapshot from before the move.
@@ -113,7 +113,7 @@ func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
 		return err
 	}
 	t.console.daemon.Kill()
-	if _, err := t.command(ctx, "snapshot restore %s --confirm muster", file); err != nil {
+	if _, err := t.command(ctx, "cluster snapshot restore %s --confirm muster", file); err != nil {
 		return err
 	}
 	if err := errors.Join(t.console.daemon.Start(), testbed.Pause(ctx, t.linger)); err != nil {
@@ -167,9 +167,6 @@ func newestWriterVolume(all []difference) (id string) {
 // resolveDifferences acts on the report of `muster cluster recovery`, and returns nil if nothing was left to do. It never
 // accepts older or empty data.
 func (t *trial) resolveDifferences(ctx context.Context) (open error) {
-	if !t.hasCommand(ctx, "", "recovery") {
-		return nil
-	}
 	var report struct{ Differences []difference }
 	if err := t.get(ctx, "/muster/v1/recovery", &report); err != nil {
 		return err
@@ -185,27 +182,27 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 			continue
 		case d.Kind == "retention", d.Kind == "move" && d.Confirm != "",
 			d.Kind == "conflict" && strings.Contains(d.What, "still running"):
-			t.try(ctx, "recovery confirm %s", d.ID)
+			t.try(ctx, "cluster recovery confirm %s", d.ID)
 		case d.Kind == "superseded": // otherwise `compose up` removes the service
 			if name, _, _ := strings.Cut(d.What, " "); t.project.has(strings.TrimPrefix(name, "/shop/")) {
-				t.try(ctx, "recovery confirm %s", d.ID)
+				t.try(ctx, "cluster recovery confirm %s", d.ID)
 			}
 		case complete && only != nil && namesWriter.MatchString(d.What):
 			t.counts["attached"]++
-			t.try(ctx, "service attach %s %s %s", only[2], only[3], only[1])
+			t.try(ctx, "volume recover %s --index %s --wait=false", only[3], only[1])
 		case complete && strings.Contains(d.What, writerMissing) && newestWriterVolume(report.Differences) != "":
 			t.counts["attached"]++
-			t.try(ctx, "service attach shop/writer %s 0", newestWriterVolume(report.Differences))
+			t.try(ctx, "volume recover %s --index 0 --wait=false", newestWriterVolume(report.Differences))
 		case complete && strings.Contains(d.What, candidate) && // a copy that no instance is looking for
 			(strings.Contains(d.What, "no task has used it") || !reports(switched) && !reports("no longer exists")):
 			t.counts["conflicts-discarded"]++
-			t.try(ctx, "recovery discard %s", d.ID)
+			t.try(ctx, "cluster recovery discard %s", d.ID)
 		case complete && strings.Contains(d.What, switched) && !reports(candidate) && !reports("has run as"):
 			t.counts["conflicts-confirmed"]++ // the move was interrupted before any task used its target
-			t.try(ctx, "recovery confirm %s", d.ID)
+			t.try(ctx, "cluster recovery confirm %s", d.ID)
 		case d.Kind == "missing" && !namesWriter.MatchString(d.What), // a spare volume that a conflict has left
 			!slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
-			t.try(ctx, "recovery discard %s", d.ID)
+			t.try(ctx, "cluster recovery discard %s", d.ID)
 		}
 		logf("difference %s: %s", d.ID, d.What)
 		open = fmt.Errorf("unresolved after the recovery: %s", d.What)

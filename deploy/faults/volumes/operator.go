@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"muster/deploy/faults/oracle"
 	"muster/deploy/testbed"
 	"muster/isolate/lib/backoff"
+	"muster/node/client"
 )
 
 // recoveryTimeout is how long the cluster may take to accept a command, or to run all writers after a fault.
@@ -58,27 +59,43 @@ func retry(ctx context.Context, do func() error) error {
 	}
 }
 
-// hasCommand reports whether the binary under test has a command. The parent of a top-level command is "".
-func (t *trial) hasCommand(ctx context.Context, parent, name string) bool {
-	help, err := testbed.Run(ctx, t.muster, strings.Fields(parent+" "+name+" --help")...)
-	usage := regexp.MustCompile(`Usage:\n  muster (\w+ )*` + name + `\b`) // the help shows the current spelling
-	return err == nil && usage.Match(help)
+// tryPost is like try for a request without a body.
+func (t *trial) tryPost(ctx context.Context, path string) {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	defer cancel()
+	api, err := t.api().Client(client.Config{})
+	if err == nil {
+		defer api.Close()
+		err = api.SendJSON(ctx, http.MethodPost, path, nil, nil)
+	}
+
+	t.counts["commands"]++
+	if err != nil {
+		t.counts["commands-failed"]++
+		logf("%v", err)
+		return
+	}
+	logf("POST %s: ok", path)
+}
+
+// api returns the node on the operator's machine.
+func (t *trial) api() *testbed.Machine {
+	return &testbed.Machine{IP: "127.0.0.1", Host: t.console.Host, Token: t.console.daemon.Token}
 }
 
 func (t *trial) get(ctx context.Context, path string, into any) error {
-	api := testbed.Machine{IP: "127.0.0.1", Host: t.console.Host, Token: t.console.daemon.Token}
-	return retry(ctx, func() error { return api.GetJSON(ctx, path, into) })
+	return retry(ctx, func() error { return t.api().GetJSON(ctx, path, into) })
 }
 
 // item has the fields of a move or a volume that the operator uses.
 type item struct {
-	ServiceID, Host, Phase, State  string
-	InstanceID, RetainedInstanceID string
-	Index, CopyOf                  int
-	Time, StartedAt                time.Time
-	Diverged                       bool
-	Transfer                       struct{ BackupTime time.Time }
-	Volumes                        []struct{ PersistenceID string }
+	ID, ServiceID, Host, Phase, State string
+	InstanceID, RetainedInstanceID    string
+	Index, CopyOf                     int
+	Time, StartedAt                   time.Time
+	Diverged                          bool
+	Transfer                          struct{ BackupTime time.Time }
+	Volumes                           []struct{ PersistenceID string }
 }
 
 func (it item) instance() instance { return instance(fmt.Sprintf("%s-%d", it.ServiceID[1:], it.Index)) }
@@ -152,7 +169,8 @@ func (t *trial) settle(ctx context.Context) error {
 // printStatus prints the cluster's own view of a failure.
 func (t *trial) printStatus(ctx context.Context) {
 	t.printCommands(ctx,
-		"nodes", "service list", "service volumes", "service move db", "service move files", "recovery", "doctor",
+		"status", "service list", "service volumes", "service move db", "service move files",
+		"cluster recovery", "doctor",
 		"service logs db --stderr", "service logs files --stderr", "service logs shop/writer --stderr")
 }
 

@@ -40,7 +40,7 @@ type round struct {
 	// cutOff is the machine whose tasks the fault may leave running out of the leader's reach, or nil.
 	cutOff    *machine
 	faultOver chan struct{} // closed after the repair
-	// forfeits is true if data that is not in use may disappear: a disk is lost or full, or a node has no trash.
+	// forfeits is true if data that is not in use may disappear: a disk is lost or full.
 	forfeits bool
 }
 
@@ -127,7 +127,7 @@ func (t *trial) playRound(ctx context.Context, name string, act action) error {
 	}
 	t.subject, t.console = slots[0], t.machines[slots[1]]
 	kind, victim := pick(t, t.faults), t.machines[slots[2]]
-	t.forfeits = kind == "full" || !t.hasCommand(ctx, "volume", "undelete")
+	t.forfeits = kind == "full"
 	if kind != "none" && kind != "power" {
 		t.cutOff = victim
 	}

@@ -28,13 +28,13 @@ type backups struct{ dir, key string }
 // than flags, because other versions ignore unknown variables but reject unknown flags.
 func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err error) {
 	b = backups{dir: filepath.Join(cfg.Dir, "snapshots"), key: filepath.Join(cfg.Dir, "snapshots.key")}
-	out, err := testbed.Run(ctx, cfg.Muster, "snapshot", "key", b.key, "-o", "json")
+	out, err := testbed.Run(ctx, cfg.Muster, "cluster", "snapshot", "key", b.key, "-o", "json")
 	if err != nil {
 		return b, nil, err
 	}
 	var pair struct{ Public string }
 	if err := json.Unmarshal(out, &pair); err != nil {
-		return b, nil, fmt.Errorf("failed to parse the output of muster snapshot key: %w in %s", err, out)
+		return b, nil, fmt.Errorf("failed to parse the output of muster cluster snapshot key: %w in %s", err, out)
 	}
 	return b, []string{
 		"MUSTER_SNAPSHOT_DIR=" + b.dir, "MUSTER_SNAPSHOT_KEY=" + pair.Public,
@@ -89,7 +89,7 @@ func (w *World) lose(i int) error {
 		return err
 	}
 	// Remove the mounts and cgroups that the simulated machine has left on the real machine.
-	if _, err := w.Machines[i].Run(context.Background(), "purge", "--dir", w.Machines[i].Dir); err != nil {
+	if _, err := w.Machines[i].Run(context.Background(), "node", "purge", "--dir", w.Machines[i].Dir); err != nil {
 		return err
 	}
 	if err := unix.Unmount(w.dir(i), unix.MNT_DETACH); err != nil {
@@ -106,7 +106,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 		return r, err
 	}
 	first := w.Machines[0]
-	if _, err := first.Run(ctx, "snapshot", "restore", file, "--key", w.saved.key, "--confirm", "muster", "--dir", first.Dir, "--name", first.Name); err != nil {
+	if _, err := first.Run(ctx, "cluster", "snapshot", "restore", file, "--key", w.saved.key, "--confirm", "muster", "--dir", first.Dir, "--name", first.Name); err != nil {
 		return r, err
 	}
 	r.Back = time.Now()
@@ -183,7 +183,7 @@ func (w *World) join(ctx context.Context, i int) error {
 // shutOut removes a lost member from the cluster. It also succeeds if an earlier attempt has already removed the
 // member.
 func (w *World) shutOut(ctx context.Context, peer string) error {
-	_, refused := w.Machines[0].Run(ctx, "node", "remove", peer, "--force")
+	_, refused := w.Machines[0].Run(ctx, "node", "rm", peer, "--force")
 	if refused == nil {
 		return nil
 	}
