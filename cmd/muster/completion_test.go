@@ -71,7 +71,7 @@ func TestCompletionFollowsThePlaceholders(t *testing.T) {
 		"compose logs ":                  "back front :4",
 		"compose exec front ":            ":4",
 		"compose cp ":                    ":0",
-		"logs --node ":                   "n1 :4", // an older spelling
+		"task logs --node ":              "n1 :4",
 		"volume csi create a --fs-type ": ":4",
 	} {
 		if got := completions(t, line); got != want {

@@ -39,7 +39,6 @@ var destructiveLines = []struct {
 	{line: "volume rm /shop/uploads --erase", effect: "permanently erase the volume /shop/uploads"},
 	{line: "volume destroy n1 v1", effect: "move the volume v1 of "},
 	{line: "volume csi rm disk", effect: "permanently delete the CSI volume disk of the plugin nfs"},
-	{line: "volume rm --csi disk", effect: "permanently delete the CSI volume disk"}, // an older spelling
 	{line: "secret rm token", effect: "permanently delete the secret /token with 2 versions"},
 	{line: "config rm token", effect: "permanently delete the config /token"},
 	{line: "secret key rotate --force", effect: "all secrets and configs"},
@@ -122,7 +121,10 @@ func TestEveryDestructiveCommandIsTested(t *testing.T) {
 	top := root()
 	tested := []string{"muster compose up", "muster image push"} // they need a project or an image
 	for _, test := range destructiveLines {
-		c, _ := resolveLine(top, strings.Fields(test.line))
+		c, _, err := top.Find(strings.Fields(test.line))
+		if err != nil {
+			t.Fatal(err)
+		}
 		tested = append(tested, c.CommandPath())
 	}
 	for _, c := range allCommands(top) {

@@ -43,9 +43,6 @@ func TestExamplesParse(t *testing.T) {
 	for _, c := range visibleCommands(root()) {
 		for _, line := range exampleLines(c.Example) {
 			top := fullRoot() // some flags reject a second value
-			if isOlderSpelling(top, line) {
-				t.Errorf("%s: muster %s is an older spelling", c.CommandPath(), line)
-			}
 			if err := parseCommand(top, line); err != nil {
 				t.Errorf("%s: muster %s: %v", c.CommandPath(), line, err)
 			}

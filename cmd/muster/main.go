@@ -12,7 +12,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/complete"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/spelling"
 	"muster/cmd/muster/startupgc"
 )
 
@@ -31,13 +30,8 @@ func main() {
 	}
 }
 
-// execute runs a command line, which may use an older spelling.
+// execute runs a command line.
 func execute(ctx context.Context, root *cobra.Command, args []string) error {
-	args, warning := spelling.Translate(root, args)
-	if warning != "" {
-		output.Notef(root, "muster: warning: %s", warning)
-	}
-
 	if err := checkSubcommand(root, args); err != nil {
 		return err
 	}

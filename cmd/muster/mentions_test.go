@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"muster/cmd/muster/cli"
 )
 
 // commandLine matches the subcommands of a command line, and its remaining arguments.
@@ -27,26 +25,24 @@ var (
 	sourceMention = regexp.MustCompile("(?:[ (\"]`|#   )" + commandLine + "(?m:`|$)")
 )
 
-// checkMention reports whether the subcommands and long flags of a command line exist. It also returns whether the
-// line uses a spelling that the help does not show.
-func checkMention(c *cobra.Command, line string) (hidden bool, err error) {
-	if isOlderSpelling(c, line) {
-		return true, nil
-	}
-
+// checkMention returns an error unless the subcommands and long flags of a command line exist, and are not hidden.
+func checkMention(c *cobra.Command, line string) error {
 	words := strings.Fields(line)
 	for ; len(words) > 0; words = words[1:] {
 		sub := findCommand(c, words[:1])
 		if sub == nil {
 			break
 		}
-		c, hidden = sub, hidden || !sub.IsAvailableCommand() && c.Name() != "completion"
+		if sub.Hidden && c.Name() != "completion" && !isInternal(line) {
+			return fmt.Errorf("%s is hidden", sub.CommandPath())
+		}
+		c = sub
 	}
 	if !c.Runnable() && len(words) > 0 {
 		if first := words[0][0]; 'a' <= first && first <= 'z' {
-			return hidden, fmt.Errorf("%s has no command %q", c.CommandPath(), words[0])
+			return fmt.Errorf("%s has no command %q", c.CommandPath(), words[0])
 		}
-		return hidden, nil
+		return nil
 	}
 	for _, word := range words {
 		if word == "--" {
@@ -55,24 +51,20 @@ func checkMention(c *cobra.Command, line string) (hidden bool, err error) {
 		word, _, _ = strings.Cut(word, "%") // a format verb can add further flags
 		name, isFlag := strings.CutPrefix(strings.TrimRight(word, ".,:"), "--")
 		if name, _, _ = strings.Cut(name, "="); isFlag && name != "help" && c.Flag(name) == nil {
-			return hidden, fmt.Errorf("%s has no flag --%s", c.CommandPath(), name)
-		} else if isFlag && name != "help" && c.Flag(name).Annotations[cli.ReplacedBy] != nil {
-			hidden = true
+			return fmt.Errorf("%s has no flag --%s", c.CommandPath(), name)
 		}
 	}
-	return hidden, nil
+	return nil
 }
 
-func TestHelpNamesOnlyRecommendedCommands(t *testing.T) {
+func TestHelpNamesOnlyCurrentCommands(t *testing.T) {
 	top := fullRoot()
 	for _, c := range visibleCommands(top) {
 		help := fmt.Sprintf("%s\n%s\n%s\n%s",
 			c.Short, strings.ReplaceAll(c.Long, "\n", " "), c.Example, c.Flags().FlagUsages())
 		for _, m := range helpMention.FindAllStringSubmatch(help, -1) {
-			if hidden, err := checkMention(top, m[1]+m[2]); err != nil {
+			if err := checkMention(top, m[1]+m[2]); err != nil {
 				t.Errorf("help of %s: %v", c.CommandPath(), err)
-			} else if hidden {
-				t.Errorf("help of %s: muster%s is an older spelling", c.CommandPath(), m[1])
 			}
 		}
 	}
@@ -90,7 +82,8 @@ func TestManualAndMessagesNameOnlyCurrentCommands(t *testing.T) {
 		if entry.IsDir() && slices.Contains([]string{".git", "bin", "node_modules", "testdata"}, entry.Name()) {
 			return fs.SkipDir
 		}
-		if filepath.Clean(path) == filepath.Clean(referenceDir) { // it is generated from the help, which has its own test
+		// The reference is generated from the help, which has its own test. Release notes also name removed commands.
+		if path == referenceDir || path == releaseNotesDir {
 			return fs.SkipDir
 		}
 		pattern := patterns[filepath.Ext(path)]
@@ -99,10 +92,10 @@ func TestManualAndMessagesNameOnlyCurrentCommands(t *testing.T) {
 		}
 		text, err := os.ReadFile(path)
 		for i, line := range strings.Split(string(text), "\n") {
-			if pattern == manualMention && !mayNameOlderSpellings(path) {
+			if pattern == manualMention {
 				for _, m := range shortMention.FindAllStringSubmatch(line, -1) {
-					if isOlderShortMention(top, m[1]+m[2]) {
-						t.Errorf("%s:%d: %s is an older spelling", path, i+1, m[1]+m[2])
+					if err := checkPossibleMention(top, m[1]+m[2]); err != nil {
+						t.Errorf("%s:%d: %v", path, i+1, err)
 					}
 				}
 			}
@@ -111,12 +104,8 @@ func TestManualAndMessagesNameOnlyCurrentCommands(t *testing.T) {
 			}
 			for _, m := range pattern.FindAllStringSubmatch(line, -1) {
 				count++
-				switch hidden, err := checkMention(top, withRolloutKind(path, m[1]+m[2])); {
-				case isNotACommand(m[1] + m[2]):
-				case err != nil:
+				if err := checkMention(top, m[1]+m[2]); err != nil && !isNotACommand(m[1]+m[2]) {
 					t.Errorf("%s:%d: %v", path, i+1, err)
-				case hidden && !mayNameOlderSpellings(path) && !isInternal(m[1]):
-					t.Errorf("%s:%d: muster%s is an older spelling", path, i+1, m[1]+m[2])
 				}
 			}
 		}
@@ -127,26 +116,15 @@ func TestManualAndMessagesNameOnlyCurrentCommands(t *testing.T) {
 	}
 }
 
-var computedRollout = regexp.MustCompile(`(rollout \w+) (%s|1)`)
-
-// withRolloutKind fills in the argument that package rolloutclient computes. Elsewhere, it would be a service.
-func withRolloutKind(path, line string) string {
-	if filepath.Base(filepath.Dir(path)) != "rolloutclient" {
-		return line
+// checkPossibleMention is like checkMention for a text that may be prose. It checks only one that starts with a command.
+func checkPossibleMention(top *cobra.Command, line string) error {
+	if findCommand(top, strings.Fields(line)[:1]) == nil {
+		return nil
 	}
-	return computedRollout.ReplaceAllString(line, "$1 upgrade")
+	return checkMention(top, line)
 }
 
-// isOlderShortMention recognizes an older spelling without the word muster. Such a mention may name a group of commands.
-func isOlderShortMention(top *cobra.Command, line string) bool {
-	words := strings.Fields(line)
-	if c := findCommand(top, words); c != nil {
-		return c.Annotations[cli.ReplacedBy] != ""
-	}
-	return findCommand(top, words[:1]) != nil && isOlderSpelling(top, line)
-}
-
-func TestScriptsRunOnlyRecommendedCommands(t *testing.T) {
+func TestScriptsRunOnlyCurrentCommands(t *testing.T) {
 	call := regexp.MustCompile(`\bmuster"?((?: [a-z][a-z-]*)+(?: [\w$"./:=,-]+)*)`)
 	top, count := fullRoot(), 0
 	for _, pattern := range []string{"*.sh", "*/*.sh", "examples/*/*.sh", "systemd/*.service"} {
@@ -161,8 +139,8 @@ func TestScriptsRunOnlyRecommendedCommands(t *testing.T) {
 			}
 			for _, m := range call.FindAllStringSubmatch(string(text), -1) {
 				count++
-				if hidden, _ := checkMention(top, m[1]); hidden && !isInternal(m[1]) { // other errors are from prose
-					t.Errorf("%s: muster%s is an older spelling", path, m[1])
+				if err := checkPossibleMention(top, m[1]); err != nil {
+					t.Errorf("%s: muster%s: %v", path, m[1], err)
 				}
 			}
 		}
@@ -170,11 +148,6 @@ func TestScriptsRunOnlyRecommendedCommands(t *testing.T) {
 	if count < 100 {
 		t.Errorf("found %d commands, want at least 100", count)
 	}
-}
-
-// mayNameOlderSpellings selects the pages that also address an earlier release's CLI.
-func mayNameOlderSpellings(path string) bool {
-	return filepath.Base(filepath.Dir(path)) == "releases"
 }
 
 // isInternal recognizes the commands that are hidden because only muster and its build run them.

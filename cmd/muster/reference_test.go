@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,10 +11,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
-	"muster/cmd/muster/cli"
-	"muster/cmd/muster/spelling"
 )
 
 var update = flag.Bool("update", false, "regenerate deploy/docs/reference/cli")
@@ -34,17 +29,6 @@ These pages are generated from the help that "muster COMMAND --help" prints.
   as wide as they need to be, unless "MUSTER_TABLE_WIDTH" limits them.
 - "--api" or "--context" selects the cluster. See [muster login](login.md).
 - The flags of "muster daemon" set the [settings](../settings.md) of the same name.
-- [Older spellings](older-spellings.md) keep working.
-`
-
-const olderSpellingsIntro = `# Older spellings
-
-Scripts that use the commands and flags of earlier releases keep working. The help shows only the current spellings.
-
-## Renamed commands
-
-Other arguments and flags stay the same.
-
 `
 
 func TestCLIReferenceIsUpToDate(t *testing.T) {
@@ -79,9 +63,9 @@ func writeReference(t *testing.T, pages map[string]string) {
 	}
 }
 
-// referencePages returns an index, a page for each top-level command, and the older spellings, by file name.
+// referencePages returns an index and a page for each top-level command, by file name.
 func referencePages(root *cobra.Command) map[string]string {
-	pages := map[string]string{"older-spellings.md": olderSpellingsPage(root)}
+	pages := map[string]string{}
 
 	var index strings.Builder
 	index.WriteString(strings.ReplaceAll(referenceIntro, `"`, "`"))
@@ -160,47 +144,4 @@ func markdown(help string) string {
 		}
 		return "`" + strings.Trim(part, "`\"") + "`"
 	})
-}
-
-// olderSpellingsPage lists the commands and flags that the help does not show.
-func olderSpellingsPage(root *cobra.Command) string {
-	renamed := map[string]string{}
-	for _, rule := range spelling.Rules {
-		for _, r := range rule.Expand() {
-			renamed[r.Older] = strings.Replace(r.Current, " retry ", " resume ", 1)
-		}
-	}
-
-	superseded, flags := map[string]string{}, map[string]string{}
-	for _, c := range allCommands(root) {
-		path := strings.TrimPrefix(c.CommandPath(), "muster ")
-		if current := c.Annotations[cli.ReplacedBy]; current != "" {
-			superseded[path] = current
-		}
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			for _, current := range f.Annotations[cli.ReplacedBy] {
-				if !strings.Contains(current, " ") { // otherwise, it is a command
-					current = "--" + current
-				}
-				if current == "--wait=false" { // every command that waits has these
-					flags["--"+f.Name] = current
-				} else {
-					flags[path+" --"+f.Name] = current
-				}
-			}
-		})
-	}
-
-	return olderSpellingsIntro + spellingTable(renamed) +
-		"\n## Superseded commands\n\nThese keep their own arguments and output.\n\n" + spellingTable(superseded) +
-		"\n## Flags\n\n" + spellingTable(flags)
-}
-
-func spellingTable(current map[string]string) string {
-	var table strings.Builder
-	table.WriteString("| older | current |\n|---|---|\n")
-	for _, older := range slices.Sorted(maps.Keys(current)) {
-		fmt.Fprintf(&table, "| `%s` | `%s` |\n", older, current[older])
-	}
-	return table.String()
 }

@@ -4,90 +4,100 @@ import (
 	"flag"
 	"maps"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"muster/offers/registry/gate"
 )
 
-var recordRelease = flag.Bool("record-release", false, "add the current commands and flags to the released ones")
+var recordRelease = flag.Bool("record-release", false, "replace the last release's commands and flags with the current ones")
 
 const (
-	releasedFile   = "testdata/released-commands.txt"
-	releasedHeader = "# Every released command and alias, with its flags. A flag that ends in = takes a value.\n" +
-		"# At each release, run: go test ./cmd/muster -run ReleasedCommands -record-release\n"
+	releaseNotesDir = "../../deploy/docs/releases"
+	releasedFile    = "testdata/released-commands.txt"
+	releasedHeader  = "# The commands, aliases and flags that the last release's manual shows, and those that it runs itself.\n" +
+		"# A flag that ends in = takes a value.\n" +
+		"# At each release, replace this file: go test ./cmd/muster -run ReleasedCommands -record-release\n"
 )
 
 // commandFlags maps the path of each command to its flags, written as in --output,-o=.
 type commandFlags map[string][]string
 
-func TestReleasedCommandsAndFlagsStillExist(t *testing.T) {
-	released := readReleasedCommands(t)
-	top := fullRoot()
+func TestReleasedCommandsAndFlagsExistUnlessTheNotesNameThem(t *testing.T) {
+	current := commandFlags{}
+	current.addSubcommands(fullRoot(), "")
 	if *recordRelease {
-		released.addSubcommands(top, "")
-		if err := os.WriteFile(releasedFile, []byte(released.String()), 0o644); err != nil {
+		if err := os.WriteFile(releasedFile, []byte(current.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	for path, flags := range released {
-		c, rest := resolveLine(top, strings.Fields(path))
-		isAction := c != nil && c.Runnable() && isOlderSpelling(top, path) // its translation can add arguments
-		if c == nil || (len(rest) > 0 && !isAction) || c.Deprecated != "" {
-			t.Errorf("muster %s is missing or deprecated", path)
+	notes := readReleaseNotes(t)
+	isInNotes := func(line string) bool { return regexp.MustCompile("`(muster )?" + line + "`").MatchString(notes) }
+	for path, flags := range readReleasedCommands(t) {
+		if _, exists := current[path]; !exists {
+			if !isInNotes(path) {
+				t.Errorf("`muster %s` is missing: restore it, or give its upgrade step in the release notes", path)
+			}
 			continue
 		}
 		for _, spelling := range flags {
-			if !acceptsFlag(top, path, spelling, flags) {
-				t.Errorf("muster %s %s is missing, changed or deprecated", path, spelling)
+			name, _, _ := strings.Cut(strings.TrimSuffix(spelling, "="), ",")
+			withoutShorthand := func(s string) bool { return shorthand.ReplaceAllString(s, "") == spelling }
+			exists := slices.Contains(current[path], spelling) || slices.ContainsFunc(current[path], withoutShorthand)
+			if !exists && !isInNotes(path+" "+name) {
+				t.Errorf("`muster %s %s` is missing or has changed: restore it, or give its upgrade step in the release notes",
+					path, name)
 			}
 		}
 	}
 }
 
-// acceptsFlag reports whether some line that starts with path accepts a flag. In an older spelling, the flag may select
-// the action, or belong to an action that the arguments or one of the other flags select.
-func acceptsFlag(top *cobra.Command, path, spelling string, others []string) bool {
-	for _, other := range append([]string{""}, others...) {
-		for _, args := range []string{"", "a", "a b"} {
-			line := strings.Fields(path + " " + args + " " + typedFlag(spelling) + " " + typedFlag(other))
-			c, rest := resolveLine(top, line)
-			if c == nil {
-				continue
-			}
-			if hasFlag(c, spelling) || !slices.Contains(rest, typedFlag(spelling)) {
-				return true
+var shorthand = regexp.MustCompile(`,-\w`)
+
+// readReleaseNotes returns the text of this release's pages.
+func readReleaseNotes(t *testing.T) (notes string) {
+	pages, err := filepath.Glob(filepath.Join(releaseNotesDir, gate.CurrentRelease+"*.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		notes += string(text)
+	}
+	return notes
+}
+
+// A spelling that the release notes list as removed must not have become another valid command line.
+func TestRemovedSpellingsFailBeforeAnyRequest(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(releaseNotesDir, "0.8.0-spellings.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := regexp.MustCompile("(?m)^\\| `([a-z][^`]*)` \\|").FindAllStringSubmatch(string(page), -1)
+	if len(rows) < 150 {
+		t.Fatalf("found %d spellings, want at least 150", len(rows))
+	}
+
+	optional := regexp.MustCompile(`[\[\]]`)
+	for _, row := range rows {
+		line := optional.ReplaceAllString(row[1], "")
+		for _, variant := range []string{line, line + " a", line + " a b"} {
+			requests, err := runLine(t, variant)
+			if err == nil || exitCode(err) != 1 || requests != nil {
+				t.Errorf("muster %s: got %v after the requests %q, want exit status 1 and no request", variant, err, requests)
 			}
 		}
 	}
-	return false
-}
-
-// typedFlag returns a released flag as it is written on a command line.
-func typedFlag(spelling string) string {
-	names, takesValue := strings.CutSuffix(strings.TrimPrefix(spelling, "deprecated:"), "=")
-	name, _, _ := strings.Cut(names, ",")
-	if takesValue {
-		return name + "=1"
-	}
-	return name
-}
-
-func hasFlag(c *cobra.Command, spelling string) bool {
-	spelling, wasDeprecated := strings.CutPrefix(spelling, "deprecated:")
-	names, takesValue := strings.CutSuffix(spelling, "=")
-	name, short, _ := strings.Cut(strings.TrimPrefix(names, "--"), ",-")
-	f := c.Flag(name)
-	if f == nil || f.ShorthandDeprecated != "" || (f.Deprecated != "" && !wasDeprecated) {
-		return false
-	}
-	if short != "" && f.Shorthand != short {
-		return false
-	}
-	return takesValue == (f.NoOptDefVal == "")
 }
 
 func readReleasedCommands(t *testing.T) commandFlags {
@@ -105,18 +115,18 @@ func readReleasedCommands(t *testing.T) commandFlags {
 	return released
 }
 
-// addSubcommands adds every command below parent, including hidden ones, under each of its names.
+// addSubcommands adds every command below parent, under each of its names.
 func (all commandFlags) addSubcommands(parent *cobra.Command, prefix string) {
 	for _, c := range parent.Commands() {
 		var flags []string
 		addFlag := func(f *pflag.Flag) { flags = append(flags, flagSpelling(f)) }
 		c.LocalFlags().VisitAll(addFlag)
 		c.InheritedFlags().VisitAll(addFlag)
+		slices.Sort(flags)
 
 		for _, name := range append([]string{c.Name()}, c.Aliases...) {
-			path := prefix + name
-			all[path] = append(all[path], flags...)
-			all.addSubcommands(c, path+" ")
+			all[prefix+name] = flags
+			all.addSubcommands(c, prefix+name+" ")
 		}
 	}
 }
@@ -129,9 +139,6 @@ func flagSpelling(f *pflag.Flag) string {
 	if f.NoOptDefVal == "" {
 		spelling += "="
 	}
-	if f.Deprecated != "" {
-		return "deprecated:" + spelling
-	}
 	return spelling
 }
 
@@ -139,8 +146,7 @@ func (all commandFlags) String() string {
 	var text strings.Builder
 	text.WriteString(releasedHeader)
 	for _, path := range slices.Sorted(maps.Keys(all)) {
-		flags := slices.Compact(slices.Sorted(slices.Values(all[path])))
-		text.WriteString(strings.TrimSpace(path+": "+strings.Join(flags, " ")) + "\n")
+		text.WriteString(strings.TrimSpace(path+": "+strings.Join(all[path], " ")) + "\n")
 	}
 	return text.String()
 }

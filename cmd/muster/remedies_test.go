@@ -58,7 +58,7 @@ func TestParseCommandRejectsWhatWouldFail(t *testing.T) {
 	top := fullRoot()
 	for _, line := range []string{
 		"framework explain", "node rm a b", "node rm a;b", "node rm 'a", "node rm a --typo", "node typo", "typo",
-		"service move a --index x", "service move a --commit --cancel", "volume restore a --group",
+		"service move a --index x", "service move a --to b --cancel", "volume restore a --group",
 	} {
 		if parseCommand(top, line) == nil {
 			t.Errorf("%q is accepted", line)
@@ -85,9 +85,6 @@ func TestRemediesParse(t *testing.T) {
 		kind, remedy, _ := strings.Cut(line, ": ")
 		for _, m := range quotedCommand.FindAllStringSubmatch(remedy, -1) {
 			err := parseCommand(top, m[2])
-			if hidden, _ := checkMention(top, m[2]); hidden {
-				err = errors.New("it is an older spelling")
-			}
 			for _, word := range placeholder.FindAllString(m[2], -1) {
 				if word != "FILE" && word != unknown[problems.Kind(kind)] {
 					err = fmt.Errorf("it has the placeholder %s", word)
@@ -122,9 +119,6 @@ func TestSuggestedCommandsParse(t *testing.T) {
 		visitSuggestions(t, "../../"+dir, func(at token.Position, text string) {
 			for _, m := range quotedCommand.FindAllStringSubmatch(examples.Replace(text), -1) {
 				verb, line := strings.ToLower(m[1]), withRolloutKind(at.Filename, m[2])
-				if isOlderSpelling(top, line) {
-					t.Errorf("%s: %s is an older spelling", at, m[0])
-				}
 				c, args, _ := top.Find(strings.Fields(line))
 				hasValue := slices.ContainsFunc(args, func(arg string) bool { return arg[0] != '-' })
 				toRun := verb == "run " && !strings.Contains(text, m[0]+" again") || verb == "see " && len(args) == 0
@@ -187,4 +181,14 @@ func TestProblemsRecognizeTheImagesOfReleases(t *testing.T) {
 	if want := apitypes.ReleaseRepository + ":"; problems.ReleaseImages != want {
 		t.Errorf("got %q, want %q", problems.ReleaseImages, want)
 	}
+}
+
+var computedRollout = regexp.MustCompile(`(rollout \w+) 1`)
+
+// withRolloutKind fills in the argument that package rolloutclient computes.
+func withRolloutKind(path, line string) string {
+	if filepath.Base(filepath.Dir(path)) != "rolloutclient" {
+		return line
+	}
+	return computedRollout.ReplaceAllString(line, "$1 upgrade")
 }

@@ -132,10 +132,11 @@ func addCompletionCommand(root *cobra.Command) {
 	}
 }
 
-// checkSubcommand returns an error for an unknown subcommand of a command group, also after `help`. Without it, cobra
-// prints the help and exits with 0.
+// checkSubcommand returns an error if the subcommand of a command group is missing or unknown, also after `help`.
+// Without it, cobra prints the help and exits with 0.
 func checkSubcommand(root *cobra.Command, args []string) error {
-	if len(args) > 1 && args[0] == "help" && args[1] != "help" {
+	afterHelp := len(args) > 1 && args[0] == "help" && args[1] != "help"
+	if afterHelp {
 		args = args[1:]
 		if _, _, err := root.Find(args); err != nil {
 			return err
@@ -148,10 +149,14 @@ func checkSubcommand(root *cobra.Command, args []string) error {
 
 	// Only the flag parser can tell a flag's value from a subcommand.
 	group.InitDefaultHelpFlag()
-	_ = group.ParseFlags(rest) // cobra reports the same error, unless an unknown subcommand comes first
+	flagErr := group.ParseFlags(rest) // cobra reports the same error, unless an unknown subcommand comes first
+	wantsHelp := group.Flags().Changed("help")
 	words := group.Flags().Args()
-	if len(words) == 0 || (group.Flags().Changed("help") && findCommand(group, words[:1]) != nil) {
+	if len(words) > 0 && (!wantsHelp || findCommand(group, words[:1]) == nil) {
+		return fmt.Errorf("unknown command %q for %q: see `%s --help`", words[0], group.CommandPath(), group.CommandPath())
+	}
+	if flagErr != nil || wantsHelp || afterHelp || group == root {
 		return nil
 	}
-	return fmt.Errorf("unknown command %q for %q: see `%s --help`", words[0], group.CommandPath(), group.CommandPath())
+	return fmt.Errorf("%q needs a subcommand\n\n%s", group.CommandPath(), strings.TrimSpace(group.UsageString()))
 }

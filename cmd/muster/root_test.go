@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,11 +15,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func TestUnknownSubcommandIsAnError(t *testing.T) {
+func TestMissingOrUnknownSubcommandIsAnError(t *testing.T) {
 	for line, wrong := range map[string]bool{
-		"node": false, "node list": false, "node --help": false, "node lst": true, "token creat --ttl 1h": true, "": false,
+		"node": true, "help node": false, "node list": false, "node --help": false, "node lst": true, "token creat --ttl 1h": true, "": false,
 		"run -- node lst": false, "nodes": false, "context -- a b": true,
-		"compose -p prod": false, "compose -p rollback ps": false, "compose -p prod rollback": true, "-- nodes": true,
+		"compose -p prod": true, "compose -p rollback ps": false, "compose -p prod rollback": true, "-- nodes": true,
 		"--help node": false, "node --help list": false, "node --help lst": true, "node -- list": true, "--version": false,
 		"help": false, "help help": false, "help node list": false, "help nodes": true, "help node lst": true,
 	} {
@@ -113,4 +115,41 @@ func TestCommandsPrintJSON(t *testing.T) {
 		}
 	}
 	check(root())
+}
+
+// runLine runs a command line against a node that responds to everything with status 404, and returns the requests.
+func runLine(t *testing.T, line string) (requests []string, err error) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests = append(requests, r.Method+" "+r.URL.Path)
+		http.NotFound(w, r)
+	}))
+	t.Setenv("MUSTER_API", node.URL)
+	t.Setenv("MUSTER_CA", "")
+
+	c := root()
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	err = execute(t.Context(), c, strings.Fields(line))
+	node.Close()
+	return requests, err
+}
+
+func TestMixedActionsAreRejectedBeforeAnyRequest(t *testing.T) {
+	for line, want := range map[string]string{
+		"service run a.yaml --secret db":           "--secret needs --dry-run",
+		"compose up --dry-run --scale web=2":       "cannot show the effect of --scale",
+		"apply --dry-run --example kafka":          "cannot show the effect of --example",
+		"secret scope a":                           "at least one of the flags",
+		"rollout skip web":                         "expecting one of upgrade",
+		"rollout status --wait":                    "expecting one of upgrade",
+		"node reboot skip shop1":                   "use `muster rollout skip reboot`",
+		"node restart --all status":                "use `muster rollout status restart`",
+		"upgrade rollback":                         "use `muster rollout rollback upgrade`",
+		"service rm a --wipe --erase --wait=false": "must wait",
+	} {
+		requests, err := runLine(t, line)
+		if err == nil || !strings.Contains(err.Error(), want) || requests != nil {
+			t.Errorf("%s: got %v after the requests %q, want %q", line, err, requests, want)
+		}
+	}
 }

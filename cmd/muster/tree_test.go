@@ -41,18 +41,21 @@ func allCommands(c *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// Hiding a command must not make a capability undiscoverable.
-func TestEveryHiddenCommandLeadsToAVisibleOne(t *testing.T) {
-	top := fullRoot()
-	for _, c := range allCommands(top) {
+// A hidden command or flag is one that muster runs itself, or a habit from Docker Compose. Replaced ones are deleted.
+func TestOnlyInternalCommandsAndFlagsAreHidden(t *testing.T) {
+	for _, c := range allCommands(root())[1:] {
 		path := strings.TrimPrefix(c.CommandPath(), "muster")
-		if !c.Hidden || isInternal(path) || c.Parent().Name() == "compose" || c.Parent().Name() == "completion" {
+		if isInternal(path) || strings.HasPrefix(path, " compose") || c.Parent().Name() == "completion" {
 			continue
 		}
-		replacement := findCommand(top, strings.Fields(c.Annotations[cli.ReplacedBy]))
-		if replacement == nil || replacement == top || replacement.Hidden {
-			t.Errorf("%s is hidden, and names no visible replacement", c.CommandPath())
+		if c.Hidden || c.Deprecated != "" {
+			t.Errorf("%s is hidden", c.CommandPath())
 		}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden && c.CommandPath() != "muster doctor" { // it starts itself, and the daemon starts it
+				t.Errorf("%s --%s is hidden", c.CommandPath(), f.Name)
+			}
+		})
 	}
 }
 

@@ -47,14 +47,6 @@ func newCommand(
 	return c
 }
 
-// Supersede hides a released command whose replacement has other arguments or output. A command that was only renamed
-// needs a row in the table of older spellings instead.
-func Supersede(c *cobra.Command, replacement string) *cobra.Command {
-	c.Hidden = true
-	c.Annotations = map[string]string{ReplacedBy: replacement}
-	return c
-}
-
 // Show gets the value at path, and prints it as JSON or with print.
 func Show[T any](c *cobra.Command, nodes *client.Client, path string, print func(*output.Printer, T)) error {
 	return Send(c, nodes, http.MethodGet, path, nil, print)

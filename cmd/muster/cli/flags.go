@@ -2,18 +2,13 @@ package cli
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // AddWaitFlag adds --wait, which Waits reads.
 func AddWaitFlag(c *cobra.Command, byDefault bool) *cobra.Command {
 	c.Flags().BoolP("wait", "w", byDefault, "wait for the result; --wait=false returns immediately")
-	AddOlderFlag(c, "detach,d", "wait=false")
-	AddOlderFlag(c, "no-wait", "wait=false")
 	return c
 }
 
@@ -73,39 +68,3 @@ func AddYesFlag(c *cobra.Command) { c.Flags().Bool("yes", false, "confirm the ch
 
 // IsConfirmed reports whether --yes is set.
 func IsConfirmed(c *cobra.Command) bool { return flagValue(c, "yes") == "true" }
-
-// AddOlderFlag keeps a replaced flag working, as a hidden spelling of another flag of c. older is NAME or
-// NAME,SHORTHAND. current is a name, followed by =false if the older flag has the opposite meaning.
-func AddOlderFlag(c *cobra.Command, older, current string) {
-	name, shorthand, _ := strings.Cut(older, ",")
-	target, inverted := strings.CutSuffix(current, "=false")
-	f := c.Flags().Lookup(target)
-	c.Flags().AddFlag(&pflag.Flag{
-		Name: name, Shorthand: shorthand, Hidden: true, NoOptDefVal: f.NoOptDefVal,
-		Value: olderValue{f, inverted}, Annotations: map[string][]string{ReplacedBy: {current}},
-	})
-}
-
-// ReplacedBy is the annotation in which an older flag or a superseded command names its replacement.
-const ReplacedBy = "replaced-by"
-
-// olderValue sets another flag.
-type olderValue struct {
-	current  *pflag.Flag
-	inverted bool
-}
-
-func (v olderValue) String() string { return "" }
-func (v olderValue) Type() string   { return v.current.Value.Type() }
-
-func (v olderValue) Set(text string) error {
-	if v.inverted {
-		on, err := strconv.ParseBool(text)
-		if err != nil {
-			return err
-		}
-		text = strconv.FormatBool(!on)
-	}
-	v.current.Changed = true
-	return v.current.Value.Set(text)
-}

@@ -7,10 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func TestOlderFlagsSetTheWaitFlag(t *testing.T) {
-	for line, want := range map[string]bool{
-		"": true, "--wait=false": false, "-d": false, "--detach": false, "--no-wait": false, "--detach=false": true,
-	} {
+func TestRequireWaitRejectsWaitFalse(t *testing.T) {
+	for line, want := range map[string]bool{"": true, "-w": true, "--wait=false": false} {
 		c := AddWaitFlag(&cobra.Command{Args: cobra.NoArgs}, true)
 		c.Flags().Bool("prune", false, "")
 		RequireWait(c, "prune")

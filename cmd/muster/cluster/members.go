@@ -24,7 +24,6 @@ func nodeCommand() *cobra.Command {
 	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeAcceptCommand())
 	c.AddCommand(nodePromoteCommand(), nodeDemoteCommand(), nodeReplaceCommand(), nodeRemoveCommand(), nodePoolsCommand())
 	c.AddCommand(drainCommand(), deactivateCommand(), reactivateCommand(), maintenanceCommand(), leaveCommand(), goneCommand())
-	c.AddCommand(cli.Supersede(nodesCommand(), "node list"), cli.Supersede(agentsCommand(), "node list"))
 	return c
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -57,7 +56,10 @@ func nodeListCommand() *cobra.Command {
 -o wide adds sites, addresses, IDs and join tokens. Without a leader, it shows what the queried node can see.
 A pipe gets only the membership records, unless you filter or pass -o wide.`
 	c.Example = `  muster node list --with-label country=no --health unhealthy`
-	return withFilterFlags(c, &filter)
+	cli.AddNodeFilterFlags(c, &filter)
+	filter.AddFlag(c, "offline-for", "offline_for", "select the nodes whose last contact was at least `DURATION` ago")
+	filter.AddFlag(c, "service", "service", "select the nodes of this `SERVICE`, and show only its health")
+	return c
 }
 
 // showMembers prints the table that scripts expect from `node list`. Its ROLE is the configured one.
@@ -89,39 +91,6 @@ func showMembers(c *cobra.Command, nodes *client.Client) error {
 			out.Line("\n%s", note)
 		}
 	})
-}
-
-// nodesCommand returns the superseded command `node status`, whose columns and JSON scripts depend on.
-func nodesCommand() *cobra.Command {
-	var filter cli.NodeFilter
-	var wide bool
-	c := cli.QueryCommand("status", "List and filter nodes", func(c *cobra.Command, nodes *client.Client) error {
-		columns, selection := olderColumns, &filter
-		asJSON := output.WantsJSON(c)
-		if !wide && !output.IsWide(c) && !asJSON && filter.IsZero() && output.Width(c.OutOrStdout()) == 0 {
-			columns, selection = scriptColumns, nil
-		}
-		list, err := fetchNodes(c, nodes, selection)
-		if err != nil {
-			return err
-		}
-		list.warn(c)
-		return output.Show(c, list, func(out *output.Printer) {
-			if wide {
-				out.Width = math.MaxInt32
-			}
-			list.print(out, columns)
-		})
-	})
-	c.Flags().BoolVar(&wide, "wide", false, "show all columns; a pipe otherwise gets the first eight, unless you filter")
-	return withFilterFlags(c, &filter)
-}
-
-func withFilterFlags(c *cobra.Command, filter *cli.NodeFilter) *cobra.Command {
-	cli.AddNodeFilterFlags(c, filter)
-	filter.AddFlag(c, "offline-for", "offline_for", "select the nodes whose last contact was at least `DURATION` ago")
-	filter.AddFlag(c, "service", "service", "select the nodes of this `SERVICE`, and show only its health")
-	return c
 }
 
 // fetchNodes returns the nodes that match filter. With a nil filter, it does not read the leader's node table.

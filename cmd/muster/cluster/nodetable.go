@@ -40,8 +40,7 @@ var (
 	defaultColumns = []string{"NAME", "ROLE", "STATE", "VERSION", "CPUS", "MEM", "DISK", "POOL", "LABELS", "SERVICES"}
 	statusColumns  = []string{"NAME", "ROLE", "STATE", "VERSION", "CPUS", "MEM", "DISK", "SERVICES"}
 	wideColumns    = strings.Split("SITE,ZONE,OS,CONTACT,API,HOST,AGENT ID,OFFERED,JOINED,TOKEN,PEER ID", ",")
-	olderColumns   = strings.Fields("NAME ROLE STATE API AGENT ZONE VERSION PEER SITE POOL LABELS OS DISK CONTACT SERVICES")
-	scriptColumns  = olderColumns[:8]
+	scriptColumns  = []string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}
 )
 
 func (l nodeList) print(out *output.Printer, columns []string) {

@@ -91,8 +91,8 @@ func printLeaderless(out *output.Printer, view resolve.QuorumReport) {
 	out.Line("No leader is known, so the cluster cannot make changes; tasks keep running. "+
 		"Voters alive: %d of %d; required: %d.", alive, len(view.Voters), len(view.Voters)/2+1)
 	out.Line("Start the unresponsive voters or restore the network to them: they may have a leader that this node cannot reach.")
-	out.Line("Use `muster cluster recover` (formerly muster recover) only after confirming that a majority is " +
-		"permanently lost. It checks with the other members first.\n")
+	out.Line("Use `muster cluster recover` only after confirming that a majority is permanently lost. " +
+		"It checks with the other members first.\n")
 }
 
 // changeLabel returns the text that the table shows for the kind of a quorum event.

@@ -18,7 +18,7 @@ func TestValuesThatMatchNothingAreReported(t *testing.T) {
 	}{
 		{addSilenceCommand, "--for 1h --service till", `{"service":"/till","apps":[{"id":"/retail/till"},{"id":"/tills"}]}`, true},
 		{addSilenceCommand, "--for 1h --service retail", `{"service":"/retail","apps":[{"id":"/retail/till"}]}`, false},
-		{nodesCommand, "--in-pool shop", `{"values":{"pool":["shops"]}}`, true},
+		{nodeListCommand, "--in-pool shop", `{"values":{"pool":["shops"]}}`, true},
 		{nodeListCommand, "--in-pool shops", `{"values":{"pool":["shops"]}}`, false},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, test.response) }))

@@ -81,7 +81,6 @@ Afterwards, "muster cluster recovery" lists what is left to resolve.`,
 	}
 	c.Flags().StringVar(&confirm, "confirm", "", "cluster name, to confirm that a majority of its voters is permanently lost")
 	cli.AddYesFlag(c)
-	cli.AddOlderFlag(c, "gone", "yes")
 	settings.AddFlags(c, "dir")
 	output.AddFlag(c)
 	return c

@@ -74,7 +74,7 @@ func TestDetachedCreatePrintsTheKubeconfigCommand(t *testing.T) {
 	// The API server does not accept connections yet, which is no reason to publish a port.
 	const want = "Kubernetes cluster default is starting. To use the cluster:\n" +
 		`  muster kubernetes kubeconfig --api=API --file kubeconfig-2 && export KUBECONFIG="$PWD/kubeconfig-2"` + "\n"
-	if out, err := runCreate(t, spec.Status{State: spec.Starting}, false, "--detach"); err != nil || out != want {
+	if out, err := runCreate(t, spec.Status{State: spec.Starting}, false, "--wait=false"); err != nil || out != want {
 		t.Errorf("got %q, %v, want %q", out, err, want)
 	}
 }

@@ -58,8 +58,8 @@ func IsWide(c *cobra.Command) bool { return c.Flag("output").Value.String() == "
 // widthVariable limits the width of tables also in a pipe, where scripts otherwise get all columns.
 const widthVariable = "MUSTER_TABLE_WIDTH"
 
-// IsForScript reports whether a table goes to a pipe with the default format. Such a table must keep the columns and
-// words of earlier releases.
+// IsForScript reports whether a table goes to a pipe with the default format. Scripts depend on the columns and
+// words of such a table.
 func IsForScript(c *cobra.Command) bool {
 	return c.Flag("output").Value.String() == "table" && os.Getenv(widthVariable) == "" && Width(c.OutOrStdout()) == 0
 }

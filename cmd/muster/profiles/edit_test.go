@@ -55,7 +55,7 @@ func TestNarrowerSelectorNeedsConfirmationAtTerminal(t *testing.T) {
 		set.SetIn(c.in)
 		set.SetOut(&out)
 		set.SetErr(&out)
-		set.SetArgs(strings.Fields("p gc_delay=1d --detach --ca= --api " + server.URL + " " + c.flags))
+		set.SetArgs(strings.Fields("p gc_delay=1d --wait=false --ca= --api " + server.URL + " " + c.flags))
 		err := set.ExecuteContext(t.Context())
 		if server.Close(); stored != c.stored || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: got stored = %v, %q and %v, want %v and %q", c.flags, stored, &out, err, c.stored, c.want)
@@ -82,7 +82,7 @@ func TestCreateOnlyDoesNotOverwriteProfile(t *testing.T) {
 		set := setCommand()
 		set.SetOut(io.Discard)
 		set.SetErr(io.Discard)
-		set.SetArgs(strings.Fields(args + " --create-only --yes --detach --ca= --api " + server.URL))
+		set.SetArgs(strings.Fields(args + " --create-only --yes --wait=false --ca= --api " + server.URL))
 		err := set.ExecuteContext(t.Context())
 		if server.Close(); stored != want || !want && (err == nil || !strings.Contains(err.Error(), "already exists")) {
 			t.Errorf("%s: got stored = %v and the error %v, want stored = %v", args, stored, err, want)

@@ -3,6 +3,7 @@ package rolloutclient
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,18 @@ type Report struct {
 	JSON any
 	// Print writes the summary. If brief is true, it may leave out the nodes.
 	Print func(out *output.Printer, brief bool)
+}
+
+// RejectActions validates the arguments of a command that starts a rollout. It rejects a verb of `muster rollout` as the
+// first one, so that `muster node reboot skip shop1` does not reboot shop1.
+func RejectActions(kind waves.Kind) cobra.PositionalArgs {
+	verbs := []string{"cancel", "pause", "promote", "resume", "retry", "rollback", "skip", "status"}
+	return func(c *cobra.Command, args []string) error {
+		if len(args) > 0 && slices.Contains(verbs, args[0]) {
+			return fmt.Errorf("unknown command %q for %q: use `muster rollout %[1]s %[3]s`", args[0], c.CommandPath(), kind)
+		}
+		return nil
+	}
 }
 
 // List returns the rollouts of all kinds.

@@ -53,7 +53,7 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 		}
 		return restartSubject(kind).Post(c, nodes, "", request)
 	}
-	c := cli.Command(string(kind)+" [NODE...]", short, cobra.ArbitraryArgs, run)
+	c := cli.Command(string(kind)+" [NODE...]", short, rolloutclient.RejectActions(kind), run)
 	c.Long = short + ". Name the nodes, select them, or pass --all. Offline nodes follow when they return.\n" +
 		"To follow, pause or cancel the rollout, see `muster rollout --help`."
 	c.Example = "  muster node " + string(kind) + " node2 node3\n" +

@@ -34,7 +34,7 @@ apart from the snapshots.`
 secrets and configs.`
 	unlock.Example = `  muster secret key import secrets.key`
 
-	c.AddCommand(export, unlock, rotateCommand(), encryptCommand())
+	c.AddCommand(export, unlock, rotateCommand())
 	return c
 }
 
@@ -88,21 +88,4 @@ snapshots.`
 	c.Example = `  muster secret key rotate`
 	c.Flags().BoolVar(&r.Force, "force", false, "replace a key that is lost; all secrets and configs must then be set again")
 	return cli.MarkDestructiveWith(c, "force")
-}
-
-func encryptCommand() *cobra.Command {
-	c := cli.Command("encrypt", "Encrypt stored passwords, webhook URLs and the output of failed tasks", cobra.NoArgs,
-		func(c *cobra.Command, nodes *client.Client, _ []string) error {
-			if err := nodes.SendJSON(c.Context(), http.MethodPost, catalog.KeyPath+"/encrypt", nil, nil); err != nil {
-				return err
-			}
-			return output.Show(c, struct{}{}, func(out *output.Printer) {
-				out.Line("They are encrypted. Voters can no longer be downgraded to 0.4.0.")
-				out.Line("Earlier snapshots and Raft logs still contain the values, so change the passwords.")
-				out.Line("A restore needs the key from:  muster secret key export FILE")
-			})
-		})
-	c.Long = "Only a cluster that was upgraded from 0.4.0 needs this command. Its voters can then no longer be downgraded."
-	c.Example = `  muster secret key encrypt`
-	return c
 }

@@ -32,7 +32,6 @@ A service is defined in a JSON or YAML file that has the fields of a Marathon ap
 	c.AddCommand(scaleCommand(), resizeCommand(), restartCommand(), rollbackCommand())
 	c.AddCommand(promoteCommand(), pauseCommand(), resumeCommand())
 	c.AddCommand(rebalanceCommand(), volumesCommand(), moveCommand(), wipeCommand())
-	c.AddCommand(cli.Supersede(attachCommand(), "volume recover"))
 	return []*cobra.Command{c}
 }
 

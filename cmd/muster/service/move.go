@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +14,6 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/serviceclient"
 	"muster/cmd/muster/volumeclient"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
@@ -25,27 +23,16 @@ import (
 
 // moveFlags are the flags that `service move` and `volume restore` share.
 type moveFlags struct {
-	to                     string
-	commit, cancel, revert bool
+	to     string
+	cancel bool
 }
 
 func (f *moveFlags) add(c *cobra.Command, noun string) {
 	addIndexFlag(c)
 	c.Flags().StringVar(&f.to, "to", "", "node that gets the new volumes")
-	c.Flags().BoolVar(&f.commit, "commit", false, "delete the previous volumes, which are kept after a "+noun)
-	cli.AddOlderFlag(c, "confirm", "commit")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "cancel a "+noun+" that has not switched to the new volumes yet")
-	c.Flags().BoolVar(&f.revert, "revert", false, "go back to the previous volumes, without the changes since the "+noun)
-	cli.AddYesFlag(c)
 	cli.AddWaitFlag(c, true)
-	volumeclient.AddEraseFlag(c)
-	c.PreRunE = func(c *cobra.Command, _ []string) error { return volumeclient.CheckErase(c, f.commit, "--commit") }
-	c.MarkFlagsMutuallyExclusive("to", "commit", "cancel", "revert")
-	for older, current := range map[string]string{"commit": "volume rm", "confirm": "volume rm", "revert": "volume recover"} {
-		c.Flag(older).Hidden = true
-		_ = c.Flags().SetAnnotation(older, cli.ReplacedBy, []string{current}) // cannot fail: the flag exists
-	}
-	c.Flag("yes").Hidden, c.Flag("erase").Hidden = true, true // only those flags use them
+	c.MarkFlagsMutuallyExclusive("to", "cancel")
 }
 
 func addIndexFlag(c *cobra.Command) {
@@ -157,14 +144,16 @@ func adviseOnCompanions(out *output.Printer, all []marathon.Move) {
 	case kind == protection.Recovery || kind == protection.Attachment:
 		out.Line("The previous volumes (%s) may have later writes. Once their node is up, save them with "+
 			"`muster volume backup COPY FILE`, or delete each with `muster volume rm COPY`.", strings.Join(copies, ", "))
+	case kind == protection.Restore: // the volumes have the same writer
+		out.Line("Delete the previous volumes with %s, or go back to all of them with `muster volume recover %s`.",
+			strings.Join(removals, ", "), copies[0])
 	default:
-		out.Line("Delete the previous volumes with %s, or go back to all of them with %s.",
-			strings.Join(removals, ", "),
-			volumeclient.SuggestForMove(all[0], "--revert"))
+		out.Line("Delete the previous volumes with %s, or move them all back with %s.",
+			strings.Join(removals, ", "), volumeclient.SuggestForMove(all[0], "--to "+all[0].FromHost))
 	}
 }
 
-// manageMoves confirms, cancels, reverts or lists the moves of a service.
+// manageMoves cancels or lists the moves of a service.
 func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service string) error {
 	if service = definition.Path(service, "/"); service == "/" {
 		return errors.New(`"/" is not the ID of a service`)
@@ -186,22 +175,11 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 				!together[m.Together]
 		})
 	}
-	switch {
-	case len(moves) == 0 && (f.commit || f.cancel || f.revert):
-		return fmt.Errorf("%s has no move or restore in progress, and no retained volumes", service)
-	case f.commit:
-		retained := func(v apitypes.Volume) bool {
-			return v.Instance != "" && slices.ContainsFunc(moves, func(m marathon.Move) bool { return m.Retained == v.Instance })
-		}
-		err := cli.Approve(c, func() ([]string, error) { return volumeclient.DeletionEffects(c, nodes, retained), nil })
-		if err != nil {
-			return err
-		}
-		return volumeclient.Delete(c, nodes, retained, func() error { return confirmMoves(c, nodes, moves) })
-	case f.cancel:
+	if f.cancel && len(moves) == 0 {
+		return fmt.Errorf("%s has no move or restore in progress", service)
+	}
+	if f.cancel {
 		return cancelMoves(c, nodes, moves)
-	case f.revert:
-		return f.revertMove(c, nodes, moves)
 	}
 	return output.Show(c, moves, func(out *output.Printer) {
 		for _, m := range moves {
@@ -210,40 +188,6 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 		if len(moves) == 0 {
 			out.Line("%s has no moves: start one with --to NODE", service)
 		}
-	})
-}
-
-// changeMoves sends a request for each move, and prints what describe returns for it.
-func changeMoves(
-	c *cobra.Command, nodes *client.Client, moves []marathon.Move, method, suffix string,
-	describe func(marathon.Move) string,
-) error {
-	changed := []marathon.Move{}
-	for _, m := range moves {
-		var response struct{ KeptInstanceID string } // the leader's warning explains it
-		if err := nodes.SendJSON(c.Context(), method, volumeclient.MovePath(m)+suffix, nil, &response); err != nil {
-			return err
-		}
-		if response.KeptInstanceID == "" {
-			changed = append(changed, m)
-		}
-	}
-	return output.Show(c, changed, func(out *output.Printer) {
-		for _, m := range changed {
-			out.Line("%s", describe(m))
-		}
-	})
-}
-
-func confirmMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) error {
-	if finished := slices.DeleteFunc(slices.Clone(moves), marathon.Move.Active); len(finished) > 0 {
-		moves = finished
-	}
-	return changeMoves(c, nodes, moves, http.MethodPost, "/confirm", func(m marathon.Move) string {
-		if m.Retained == "" {
-			return fmt.Sprintf("%s has no retained volumes", volumeclient.InstanceName(m))
-		}
-		return fmt.Sprintf("the previous volumes of %s on %s are being deleted", volumeclient.InstanceName(m), m.FromHost)
 	})
 }
 
@@ -258,32 +202,14 @@ func cancelMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) 
 		canceled[m.Together] = canceled[m.Together] || m.Together != "" && m.Active()
 		return repeated
 	})
-	return changeMoves(c, nodes, moves, http.MethodDelete, "", func(m marathon.Move) string {
-		return fmt.Sprintf("canceled: %s keeps its current volumes, and no data was lost", volumeclient.InstanceName(m))
+	for _, m := range moves {
+		if err := nodes.SendJSON(c.Context(), http.MethodDelete, volumeclient.MovePath(m), nil, nil); err != nil {
+			return err
+		}
+	}
+	return output.Show(c, moves, func(out *output.Printer) {
+		for _, m := range moves {
+			out.Line("canceled: %s keeps its current volumes, and no data was lost", volumeclient.InstanceName(m))
+		}
 	})
-}
-
-func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []marathon.Move) error {
-	service := moves[0].Service
-	if moves = slices.DeleteFunc(moves, func(m marathon.Move) bool { return m.Retained == "" }); len(moves) == 0 {
-		return fmt.Errorf("%s has no retained volumes to go back to", service)
-	}
-	m := slices.MaxFunc(moves, func(a, b marathon.Move) int { return a.Finished.Compare(b.Finished) })
-	if slices.ContainsFunc(moves, func(other marathon.Move) bool {
-		return other.Index != m.Index && (m.Together == "" || other.Together == "")
-	}) {
-		return fmt.Errorf("several instances of %s have retained volumes: choose one with --index", m.Service)
-	}
-	if !cli.IsConfirmed(c) {
-		return fmt.Errorf("%s would go back to its volumes on %s as they were at %s (%s ago), and lose every write since "+
-			"then. Its current volumes would be kept. To go back, add --yes. "+
-			"`muster volume show %s` lists the other copies",
-			volumeclient.InstanceName(m), m.FromHost, m.Finished.Local().Format(time.DateTime),
-			output.Since(m.Finished), volumeclient.PlainName(m.Service))
-	}
-	if err := nodes.SendJSON(c.Context(), http.MethodPost, volumeclient.MovePath(m)+"/revert", nil, nil); err != nil {
-		return err
-	}
-	m.Phase, m.Reverting = protection.Copying, true
-	return f.finish(c, nodes, m, nil)
 }

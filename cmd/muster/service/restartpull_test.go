@@ -33,7 +33,7 @@ func TestRestartWithPullWhenCachedTagsCannotBeRefreshed(t *testing.T) {
 			default:
 				w.WriteHeader(http.StatusForbidden)
 			}
-		}, "", "restart", "web", "--pull", "--detach")
+		}, "", "restart", "web", "--pull", "--wait=false")
 		namesRemedy := strings.Contains(fmt.Sprint(err), "set forcePullImage")
 		if restarted != forcePull || (err == nil) != forcePull || namesRemedy == forcePull {
 			t.Errorf("forcePullImage=%t: restarted = %t, error = %v", forcePull, restarted, err)

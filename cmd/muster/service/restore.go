@@ -37,9 +37,9 @@ func restoreCommand() *cobra.Command {
 			if c.Flags().Changed("group") {
 				return restoreGroupVolume(c, nodes, args)
 			}
-			if f.commit || f.cancel || f.revert {
+			if f.cancel {
 				if len(args) > 1 {
-					return fmt.Errorf("--commit, --cancel and --revert take no backup, but got %q", args[1])
+					return fmt.Errorf("--cancel takes no backup, but got %q", args[1])
 				}
 				if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
 					return err

@@ -36,7 +36,7 @@ func TestRollbackDoesNotChooseAVersionThatStoppedInAWave(t *testing.T) {
 		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprintf(w, `{"cmd":%q,"app":{"id":"/a","mode":"global","tasks":[],"upgradeStrategy":%s},"versions":["t3","t2"],
 				"history":[{"version":"t3"},{"version":"t2","stable":%t}]}`, r.URL.Path, c.strategy, c.stable)
-		}, "", "rollback", "a", "--detach")
+		}, "", "rollback", "a", "--wait=false")
 		if (err != nil) != c.rejected || c.rejected && !strings.Contains(err.Error(), "name a version") {
 			t.Errorf("%+v: got %v", c, err)
 		}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"muster/cmd/muster/output"
 	"muster/node/config/setting"
@@ -77,23 +76,8 @@ generated from --seed.`,
 	f.BoolVar(&s.cfg.ClosedLoop, "closed-loop", false,
 		"also run revocable tasks on the capacity that is predicted to be free")
 	f.StringVar(&s.svg, "svg", "", "write a chart of savings against violations to this SVG file")
-	addDeprecatedTrainingFlags(f)
 	output.AddFlag(c)
 	return c
-}
-
-// addDeprecatedTrainingFlags accepts the flags of an earlier estimator that needed training. They are hidden, and print
-// a warning that they have no effect.
-func addDeprecatedTrainingFlags(f *pflag.FlagSet) {
-	f.String("weights", "", "")
-	f.String("train", "", "")
-	f.Int("train-seeds", 3, "")
-	f.Bool("hold-out", false, "")
-	for _, name := range []string{"weights", "train", "train-seeds", "hold-out"} {
-		if err := f.MarkDeprecated(name, "it does nothing: the estimator needs no training"); err != nil {
-			panic(err) // unreachable: the flag is defined above
-		}
-	}
 }
 
 func (s *simulation) run(c *cobra.Command) error {

@@ -47,8 +47,6 @@ shows the allocator's current decision about each agent.
 FRAMEWORK is a framework ID, a unique ID prefix or suffix, or a unique name.`
 	c.Flags().StringVar(&role, "role", "", "show only this role of the framework (default: all)")
 	cli.AddConditionFlag(c, &agent, "node", "show only this node (default: all)")
-	c.Flags().StringVar(&agent, "agent", "", "") // unlike --node, it accepts an empty value
-	c.Flag("agent").Hidden, c.Flag("agent").Annotations = true, map[string][]string{cli.ReplacedBy: {"node"}}
 	return c
 }
 

@@ -52,7 +52,6 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 	cli.AddNamesFlag(c, &e.nodes, "node", "select the node with this `NAME` or peer ID (repeatable)")
 	c.Flags().StringVar(&e.file, "file", "-", "file to write, compressed if its name ends with .gz; - is standard output")
 	_ = c.MarkFlagFilename("file") // cannot fail: the flag is defined above
-	cli.AddOlderFlag(c, "output,o", "file")
 	cli.AddFlags(c)
 	return c
 }

@@ -38,7 +38,8 @@ type startOptions struct {
 // Command returns `muster upgrade` with its subcommands.
 func Command() *cobra.Command {
 	var o startOptions
-	c := cli.Command("upgrade FILE...", "Upgrade muster on the nodes, in waves", cli.AtLeastOneArg("FILE"), o.start)
+	args := cobra.MatchAll(cli.AtLeastOneArg("FILE"), rolloutclient.RejectActions(waves.Upgrade))
+	c := cli.Command("upgrade FILE...", "Upgrade muster on the nodes, in waves", args, o.start)
 	c.Long = "Each FILE is a release tarball for one architecture. Nodes with the setting release_keys also need its " +
 		"signature, FILE.minisig. Tasks keep running. " +
 		"A node that does not become healthy returns to its previous binary, and the upgrade stops. " +

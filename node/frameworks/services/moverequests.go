@@ -367,8 +367,8 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 	case err != nil:
 		return err
 	case m.Phase == protection.Switched:
-		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back as with "+
-			"--revert, see `muster volume show %[2]s`", m.Index, m.Service, m.Host)
+		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back, "+
+			"see `muster volume show %[2]s`", m.Index, m.Service, m.Host)
 	case m.Reverting:
 		s.mover.fail(now, m, "")
 	case m.RestoresCopy(): // the record keeps an automatic recovery from choosing the same copy again

@@ -1,11 +1,9 @@
 package service
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +13,6 @@ import (
 	"muster/cmd/muster/serviceclient"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
-	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/protection"
@@ -41,10 +38,6 @@ func recoverCommand() *cobra.Command {
 			output.Notef(c, "checking that the instance's volume is unavailable")
 			request := marathon.MoveRequest{Kind: protection.Recovery, Service: args[0], Force: skipsCopyCheck(c)}
 			m, err := f.start(c, nodes, request)
-			if request.Force && errors.Is(err, volumeclient.ErrNoMoveAPI) { // such a leader checks no copy
-				request.Force = false
-				m, err = f.start(c, nodes, request)
-			}
 			if err != nil {
 				return err
 			}
@@ -68,20 +61,13 @@ The other volumes with the same writer return to their copies of the same instan
 	c.Flags().StringVar(&f.to, "to", "", "node that runs the instance (default: that of the copy, if it can)")
 	c.Flags().Bool("force", false, "use the copy without verifying it, even if it is damaged")
 	cli.AddWaitFlag(c, true)
-	return addSingleCopyFlag(c)
-}
-
-func addSingleCopyFlag(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool(singleVolumeFlag, false,
 		"use only the named copy, although the other volumes with the same writer may not match it")
 	return c
 }
 
-// skipsCopyCheck reports whether the command has the flag --force, and it is set.
-func skipsCopyCheck(c *cobra.Command) bool {
-	force, err := c.Flags().GetBool("force")
-	return err == nil && force
-}
+// skipsCopyCheck reports whether --force is set.
+func skipsCopyCheck(c *cobra.Command) bool { return c.Flag("force").Value.String() == "true" }
 
 // recoverCopy gives a copy to the instance that the flags select. By default, that is the one whose data it has.
 func recoverCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, args []string) error {
@@ -132,47 +118,11 @@ func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, in
 			output.Notef(c, "warning: %s", services.DescribeDiverged(set.InstanceID))
 		}
 	}
-	if c.Flags().Lookup("wait") == nil || !cli.Waits(c) { // `service attach` has never waited for a spare or orphan
+	if !cli.Waits(c) {
 		return nil
 	}
 	m.Host, m.Finished = v.Host, attached
 	return volumeclient.AwaitStart(c, nodes, m)
-}
-
-func attachCommand() *cobra.Command {
-	c := cli.ServiceCommand("attach SERVICE VOLUME INDEX", "Give an instance another copy of its volumes",
-		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), attach)
-	c.Long = `Restarts instance INDEX on any copy that "muster volume show" lists. Its current volume is kept.`
-	c.Example = "  muster volume recover 4f1c09ab --index 0"
-	return addSingleCopyFlag(c)
-}
-
-func attach(c *cobra.Command, nodes *client.Client, args []string) error {
-	index, err := strconv.Atoi(args[2])
-	if err != nil {
-		return fmt.Errorf("INDEX: %q is not an instance index", args[2])
-	}
-	service := definition.Path(args[0], "/")
-	name, backup, err := splitLocation(args)
-	if err != nil {
-		return err
-	}
-	if backup == "" {
-		v, err := getOrUndelete(c, nodes, service, name)
-		if err != nil {
-			return err
-		}
-		return attachCopy(c, nodes, v, index)
-	}
-	r := marathon.MoveRequest{Kind: protection.Restore, Service: service, Index: &index, From: backup}
-	if !coversWriter(c) {
-		r.GroupVolumes = new(false)
-	}
-	m, err := volumeclient.StartMove(c, nodes, r)
-	if err != nil {
-		return err
-	}
-	return new(moveFlags).finish(c, nodes, m, nil)
 }
 
 // getOrUndelete is like getVolume, but takes the volume out of the trash if it is there.
