@@ -45,13 +45,10 @@ func BinaryOf(ctx context.Context, root, commit string) (string, error) {
 }
 
 // buildScript builds the commit $1 as the file $2. The final rename hides a partial copy from concurrent callers.
-// Older Makefiles have only the target build, and call the commit VERSION.
 const buildScript = `
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
 git archive "$1" | tar -x -C "$sources"
-target=muster
-grep -q '^muster:' "$sources/Makefile" || target=build
-make -s -C "$sources" $target COMMIT="$1" VERSION="$1"
+make -s -C "$sources" muster COMMIT="$1"
 install -D "$sources/bin/muster" "$2.$$"
 mv "$2.$$" "$2"`

@@ -38,22 +38,3 @@ func TestBinaryIsBuiltFromTheLastRelease(t *testing.T) {
 		}
 	}
 }
-
-func TestBinaryOfBuildsReleaseWithOlderMakefile(t *testing.T) {
-	setup := exec.Command("sh", "-ec", `git init -q
-		printf 'build:\n\tmkdir bin; echo $(VERSION) >bin/muster\n' >Makefile
-		git add Makefile
-		git -c user.name=test -c user.email=test@example.org commit -qm first
-		git tag first`)
-	setup.Dir = t.TempDir()
-	if out, err := setup.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	binary, err := BinaryOf(t.Context(), setup.Dir, "first")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := os.ReadFile(binary); string(got) != "first\n" {
-		t.Errorf("got %q, %v, want the version first", got, err)
-	}
-}

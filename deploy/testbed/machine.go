@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -147,9 +146,6 @@ func (m *Machine) Purge() error {
 	return errors.Join(stopErr, err, m.findPanic())
 }
 
-// panicOfEarlierRelease matches the request for a group volume as an app, on which the daemon of release 0.6.0 panics.
-var panicOfEarlierRelease = regexp.MustCompile(`path=/v2/apps\S*/@\S+ panic="runtime error: index out of range`)
-
 // findPanic returns the first panic in the daemon's log as an error.
 func (m *Machine) findPanic() error {
 	text, err := os.ReadFile(m.Log)
@@ -157,8 +153,7 @@ func (m *Machine) findPanic() error {
 		return nil
 	}
 	for line := range bytes.Lines(text) {
-		panicked := bytes.Contains(line, []byte(" level=ERROR ")) && bytes.Contains(line, []byte(" panic="))
-		if panicked && !panicOfEarlierRelease.Match(line) {
+		if bytes.Contains(line, []byte(" level=ERROR ")) && bytes.Contains(line, []byte(" panic=")) {
 			return fmt.Errorf("the daemon of %s has panicked: %s", m.Name, bytes.ReplaceAll(line, []byte(`\n`), []byte("\n")))
 		}
 	}

@@ -12,14 +12,14 @@ import (
 
 func TestProblemsAreListedUnderAnyLeaderAndWithoutOne(t *testing.T) {
 	t.Parallel()
-	checkProblemsAreListed(t, e2e.StartClusterWith, e2e.Binary)
+	checkProblemsAreListed(t, e2e.Binary)
 }
 
 // checkProblemsAreListed starts a cluster with the binary earlier, and then upgrades its nodes in both orders.
-func checkProblemsAreListed(t *testing.T, start e2e.StartFunc, earlier string) {
+func checkProblemsAreListed(t *testing.T, earlier string) {
 	current, err := filepath.Abs(e2e.Binary)
 	e2e.NoError(t, err)
-	c := start(t, testbed.Config{Nodes: 2, Voters: 1, Muster: earlier, Args: []string{"--cluster-network", "off"}})
+	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Voters: 1, Muster: earlier, Args: []string{"--cluster-network", "off"}})
 	leader := c.AwaitLeader()
 	worker, root := c.OtherNode(leader), e2e.Caller{Node: leader}
 	for _, definition := range []string{

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"slices"
 	"strings"
 
 	"muster/deploy/release/fixture"
@@ -11,19 +12,36 @@ const (
 	wikiFile = fixture.Shared + "/projects/wiki/compose.yaml"
 )
 
-// expectProjectsToKeepTheirData replaces the containers of a project with those of the current translation.
+// outdatedProjects has the fixtures whose projects have an earlier translation.
+var outdatedProjects = []string{"0.3.0", "0.4.0", "0.4.0-adopted", "0.5.0"}
+
+// expectProjectsToKeepTheirData runs the projects' unchanged files.
 func (c *cluster) expectProjectsToKeepTheirData() {
 	c.t.Helper()
 	if got := strings.Join(strings.Fields(c.run("compose", "ls", "--quiet")), " "); got != "blog wiki" {
 		c.t.Errorf("got the projects %q, want blog and wiki", got)
 	}
-	c.run("compose", "-f", blogFile, "up", "--detach", "--force-recreate")
-	c.expectBlogData()
-}
 
-func (c *cluster) expectBlogData() {
-	c.t.Helper()
-	c.awaitOutput(strings.Repeat("written by task 1 of db.blog\n", 4),
-		"service", "exec", "/blog/db", "--", "cat", "/own/rows", "/anonymous/rows", "/bind/rows", "/shared/rows")
+	// A file outside the volumes shows whether the container has been replaced.
+	c.run("service", "exec", "/blog/db", "--", "sh", "-c", "echo kept >/tmp/marker")
+	if slices.Contains(outdatedProjects, c.name) {
+		c.reject("--force-recreate", "compose", "-f", blogFile, "up", "--detach")
+	} else {
+		c.run("compose", "-f", blogFile, "up", "--detach")
+	}
+	c.expectFile("/blog/db", "/tmp/marker", "kept")
+	c.expectFile("/blog/web", "/shared/seed", "seeded")
+
+	c.run("compose", "-f", blogFile, "up", "--detach", "--force-recreate")
+	c.awaitOutput(strings.Repeat("written by task 1 of db.blog\n", 4), "service", "exec", "/blog/db", "--",
+		"sh", "-c", "[ ! -e /tmp/marker ] && cat /own/rows /anonymous/rows /bind/rows /shared/rows")
 	c.expectFile("/blog/web", "/shared/rows", "written by task 1 of db.blog")
+
+	recreateWiki := []string{"compose", "-f", wikiFile, "up", "--detach", "--force-recreate"}
+	if c.name == "0.3.0" { // it has given the image's VOLUME no volume, so its files would be lost
+		c.reject("/image", recreateWiki...)
+	} else {
+		c.run(recreateWiki...)
+	}
+	c.expectFile("/wiki/db", "/own/rows", "written by task 1 of db.wiki")
 }

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
@@ -20,20 +21,13 @@ func testStandbyCopyRecovers(t *testing.T, name string) {
 			e2e.NoError(t, m.Start())
 		}
 	}
-	c.recoverLedger()
+	c.giveUpWorker()
+	c.retry("volume", "recover", c.standbyCopy())
 	c.expectFile("/shop/ledger", "data/rows", "written by task 1 of ledger.shop")
 }
 
-// recoverLedger gives up the worker, and continues from the standby copy on voter1.
-func (c *cluster) recoverLedger(flags ...string) {
-	c.t.Helper()
-	c.unpinLedger()
-	c.retry("node", "gone", fixture.Worker)
-	c.retry(append([]string{"volume", "recover", c.standbyCopy()}, flags...)...)
-}
-
-// unpinLedger removes the constraint that keeps /shop/ledger on the worker.
-func (c *cluster) unpinLedger() {
+// giveUpWorker lets /shop/ledger run on other nodes, and marks its own as gone.
+func (c *cluster) giveUpWorker() {
 	c.t.Helper()
 	logins, err := c.Logins()
 	e2e.NoError(c.t, err)
@@ -41,9 +35,11 @@ func (c *cluster) unpinLedger() {
 	e2e.NoError(c.t, err)
 	defer api.Close()
 	_, err = e2e.Retry(c.t, "the update", func() (any, error) {
-		return nil, api.SendJSON(c.t.Context(), "PATCH", "/v2/apps/shop/ledger?force=true", e2e.Object{"constraints": []any{}}, nil)
+		change := e2e.Object{"constraints": []any{}}
+		return nil, api.SendJSON(c.t.Context(), http.MethodPatch, "/v2/apps/shop/ledger?force=true", change, nil)
 	})
 	e2e.NoError(c.t, err)
+	c.retry("node", "gone", fixture.Worker)
 }
 
 func (c *cluster) standbyCopy() string {

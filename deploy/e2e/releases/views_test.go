@@ -65,7 +65,7 @@ var views = map[string]view{
 	"virtual IPs":         {of: records("services", "name", only("id vip"))},
 	"ingress certificate": {of: whole()},
 
-	"volumes":          {of: records("volumes", "instanceId", only("serviceId index host agentId role state volumes"))},
+	"volumes":          {of: records("volumes", "instanceId", serviceVolume)},
 	"volumes on nodes": {of: records("nodes", "node", volumesOfNode)},
 	"moves":            {of: records("moves", "id", without("transfer"))},
 	"backups":          {of: backupSchedules, inSnapshot: true},
@@ -290,6 +290,14 @@ func deployment(record any) any {
 		return nil
 	}
 	return without("currentActions")(record)
+}
+
+// serviceVolume drops a deleted volume, whose record disappears some time after its node has reported the deletion.
+func serviceVolume(record any) any {
+	if object(record)["state"] == "wiping" {
+		return nil
+	}
+	return only("serviceId index host agentId role state volumes")(record)
 }
 
 func volumesOfNode(node any) any {

@@ -67,11 +67,11 @@ func TestReinstalledNodeDoesNotStartOnEmptyGroupVolume_Long(t *testing.T) {
 
 // newWholeDiskLedger runs a BackedUpService without backups on a MOUNT disk. Its task fails if it can see the trash,
 // and preallocates most of the disk while the file "big" exists.
-func newWholeDiskLedger(t *testing.T, start e2e.StartFunc) *ledger {
+func newWholeDiskLedger(t *testing.T) *ledger {
 	isolatetest.NeedRoot(t)
 	l, disk := &ledger{t: t, shared: t.TempDir()}, t.TempDir()
 	isolatetest.SmallDisk(t, disk, "size=64m,mode=755")
-	l.Cluster = start(t, testbed.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}, Resources: `[
+	l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}, Resources: `[
 		{"name":"cpus","type":"SCALAR","scalar":{"value":2}}, {"name":"mem","type":"SCALAR","scalar":{"value":512}},
 		{"name":"disk","type":"SCALAR","scalar":{"value":64},"disk":{"source":{"type":"MOUNT","mount":{"root":"` + disk + `"}}}}]`})
 	l.definition = strings.NewReplacer("backup:", "#", "size: 16", "size: 16, type: mount", "mem: 32", "mem: 128", "cmd:",
@@ -84,7 +84,7 @@ func newWholeDiskLedger(t *testing.T, start e2e.StartFunc) *ledger {
 
 func TestWholeDiskKeepsTrashUntilItNeedsTheSpace_Long(t *testing.T) {
 	t.Parallel()
-	l := newWholeDiskLedger(t, e2e.StartClusterWith)
+	l := newWholeDiskLedger(t)
 	l.run("service", "wipe", "db", "0")
 	e2e.ExpectStart(t, l.shared, "db", 2, false)
 	first := l.awaitVolumes(1, "trashed")[0]

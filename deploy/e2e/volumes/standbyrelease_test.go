@@ -4,7 +4,6 @@ package volumes
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -40,54 +39,9 @@ func TestComposeVolumeKeepsItsStandbyCopy(t *testing.T) {
 	}
 }
 
-// upgradeRunningNodes does not wait for the nodes that are down.
-func (o orders) upgradeRunningNodes() {
-	o.t.Helper()
-	running := o.Running()
-	for _, d := range running {
-		e2e.NoError(o.t, d.Stop())
-		d.Muster = e2e.Binary
-	}
-	for _, d := range running {
-		e2e.NoError(o.t, d.Start())
-	}
-	e2e.Await(o.t, "the copy to be ready", func() bool {
-		out, err := e2e.TryCLI("volume", "show", "shop/db", "--api", o.api(), "-o", "json")
-		return err == nil && strings.Contains(string(out), `"ready"`)
-	})
-}
-
-func TestCopyOfEarlierReleaseRecoversWithoutAnotherPass(t *testing.T) {
-	for kind, volume := range volumeKinds {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			o := startOrders(t, e2e.Release(t, release.Format6), volume)
-			o.nodeWith("live").Kill()
-			o.upgradeRunningNodes()
-			o.run("volume", "recover", "shop/db")
-			o.expectFiles("customers", "orders")
-		})
-	}
-}
-
-func TestCopyOfEarlierReleaseNamesItsDamageAfterOnePass(t *testing.T) {
-	for kind, volume := range volumeKinds {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			o := startOrders(t, e2e.Release(t, release.Format6), volume)
-			o.upgradeRunningNodes()
-			awaitCopy(t, o.run, "shop/db", "standby", time.Now())
-			o.loseSourceAndFile()
-			o.reject(missingOrders, "volume", "recover", "shop/db")
-			o.run("volume", "recover", "shop/db", "--force")
-			o.expectFiles("customers")
-		})
-	}
-}
-
 // The snapshot has the copy in use as a standby copy. Only the leader needs the current release.
 func TestRestoredSnapshotLeavesTaskOnNewerGroupVolume(t *testing.T) {
-	for name, binary := range map[string]string{"current": e2e.Binary, "earlier": e2e.Release(t, release.Format6)} {
+	for name, binary := range map[string]string{"current": e2e.Binary, "last": e2e.Release(t, release.Last)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := startOrders(t, binary, volumeKinds["group"])

@@ -273,6 +273,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.follows: node
       muster.compose.items: "secret:/blog/password"
       muster.compose.node: voter1
@@ -325,6 +326,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.follows: node
       muster.compose.items: "config:/blog/bind.site.conf"
       muster.compose.node: voter1
@@ -594,7 +596,11 @@ services:
     env: {SHOW: grep -H . /own/rows}
     instances: 1
     killSelection: YOUNGEST_FIRST
-    labels: {muster.compose.project: wiki, muster.compose.service: db, muster.compose.volumes: own=instance}
+    labels:
+      muster.compose.endpoint-mode: vip
+      muster.compose.project: wiki
+      muster.compose.service: db
+      muster.compose.volumes: own=instance
     maxLaunchDelaySeconds: 300
     mem: 64
     networks: [{mode: container, name: muster}]
@@ -634,6 +640,7 @@ service versions:
       env: {SHOW: grep -H . /own/rows /anonymous/rows /bind/rows /shared/rows /run/secrets/password}
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.items: "secret:/blog/password"
         muster.compose.node: voter1
         muster.compose.project: blog
@@ -684,6 +691,7 @@ service versions:
       instances: 1
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.items: "config:/blog/bind.site.conf"
         muster.compose.node: voter1
         muster.compose.project: blog
@@ -945,7 +953,11 @@ service versions:
       env: {SHOW: grep -H . /own/rows}
       instances: 1
       killSelection: YOUNGEST_FIRST
-      labels: {muster.compose.project: wiki, muster.compose.service: db, muster.compose.volumes: own=instance}
+      labels:
+        muster.compose.endpoint-mode: vip
+        muster.compose.project: wiki
+        muster.compose.service: db
+        muster.compose.volumes: own=instance
       maxLaunchDelaySeconds: 300
       mem: 64
       networks: [{mode: container, name: muster}]

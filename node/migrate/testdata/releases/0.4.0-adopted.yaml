@@ -326,6 +326,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.follows: node
       muster.compose.image: "{\"digest\":\"sha256:a9dd8933081455aecff91e722188d427d26adb233c1cd739dd0d11fa0684a041\",\"defaults\":{}}"
       muster.compose.image-volumes: none
@@ -386,6 +387,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.follows: node
       muster.compose.image: "{\"digest\":\"sha256:a9dd8933081455aecff91e722188d427d26adb233c1cd739dd0d11fa0684a041\",\"defaults\":{}}"
       muster.compose.image-volumes: none
@@ -696,6 +698,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.image: "{\"digest\":\"sha256:fc2f073174fc7a51979051e85335eb10b7a168a0cb581f5ad18ded1ebdc0763d\",\"defaults\":{}}"
       muster.compose.image-volumes: /image
       muster.compose.project: wiki
@@ -744,6 +747,7 @@ service versions:
       env: {SHOW: grep -H . /own/rows /anonymous/rows /bind/rows /shared/rows /run/secrets/password}
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.image: "{\"digest\":\"sha256:a9dd8933081455aecff91e722188d427d26adb233c1cd739dd0d11fa0684a041\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "secret:/blog/password"
@@ -801,6 +805,7 @@ service versions:
       instances: 1
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.image: "{\"digest\":\"sha256:a9dd8933081455aecff91e722188d427d26adb233c1cd739dd0d11fa0684a041\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "config:/blog/bind.site.conf"
@@ -1096,6 +1101,7 @@ service versions:
       instances: 1
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.image: "{\"digest\":\"sha256:fc2f073174fc7a51979051e85335eb10b7a168a0cb581f5ad18ded1ebdc0763d\",\"defaults\":{}}"
         muster.compose.image-volumes: /image
         muster.compose.project: wiki
@@ -1243,19 +1249,6 @@ volumes:
         runSpecId: /shop/db
         size: 16
         uuid: ef1015ef-d3d3-456c-b93c-2c25c402ee05
-  shop_deleted.instance-a3d30f76-d43a-4f93-ac9a-8ca60f900c92:
-    agentId: ee65d65b-732c-4dac-bd46-93b0cd2f0ffb-S1
-    host: worker.example
-    role: services
-    serviceId: /shop/deleted
-    state: wiping
-    volumes:
-      -
-        containerPath: data
-        persistenceId: "shop_deleted#data#a3d30f76-d43a-4f93-ac9a-8ca60f900c92"
-        runSpecId: /shop/deleted
-        size: 16
-        uuid: a3d30f76-d43a-4f93-ac9a-8ca60f900c92
   shop_ledger.instance-7c06e970-6014-4c78-bb5c-adcdd699561c:
     agentId: ee65d65b-732c-4dac-bd46-93b0cd2f0ffb-S0
     host: voter1

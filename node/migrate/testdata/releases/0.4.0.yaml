@@ -404,6 +404,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.follows: node
       muster.compose.image: "{\"digest\":\"sha256:618790ef1599f304c6d3779600a09c296920637c12c15dba4b932d614152ee74\",\"defaults\":{}}"
       muster.compose.image-volumes: none
@@ -464,6 +465,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.follows: node
       muster.compose.image: "{\"digest\":\"sha256:618790ef1599f304c6d3779600a09c296920637c12c15dba4b932d614152ee74\",\"defaults\":{}}"
       muster.compose.image-volumes: none
@@ -752,6 +754,7 @@ services:
     instances: 1
     killSelection: YOUNGEST_FIRST
     labels:
+      muster.compose.endpoint-mode: vip
       muster.compose.image: "{\"digest\":\"sha256:a8e5473c5ef823f1f48293fd93295c5642ce1dbbd1181befe406880e7b495727\",\"defaults\":{}}"
       muster.compose.image-volumes: /image
       muster.compose.project: wiki
@@ -800,6 +803,7 @@ service versions:
       env: {SHOW: grep -H . /own/rows /anonymous/rows /bind/rows /shared/rows /run/secrets/password}
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.image: "{\"digest\":\"sha256:618790ef1599f304c6d3779600a09c296920637c12c15dba4b932d614152ee74\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "secret:/blog/password"
@@ -857,6 +861,7 @@ service versions:
       instances: 1
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.image: "{\"digest\":\"sha256:618790ef1599f304c6d3779600a09c296920637c12c15dba4b932d614152ee74\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "config:/blog/bind.site.conf"
@@ -1131,6 +1136,7 @@ service versions:
       instances: 1
       killSelection: YOUNGEST_FIRST
       labels:
+        muster.compose.endpoint-mode: vip
         muster.compose.image: "{\"digest\":\"sha256:a8e5473c5ef823f1f48293fd93295c5642ce1dbbd1181befe406880e7b495727\",\"defaults\":{}}"
         muster.compose.image-volumes: /image
         muster.compose.project: wiki
@@ -1277,19 +1283,6 @@ volumes:
         runSpecId: /shop/db
         size: 16
         uuid: df8b5cbf-2d56-438c-8bf4-5098fda1fa3b
-  shop_deleted.instance-ea98115d-58dd-4c89-9aef-7f9a7efa9f66:
-    agentId: "00881e09-0fe2-49c0-96a7-6d245726615d-S3"
-    host: worker.example
-    role: services
-    serviceId: /shop/deleted
-    state: wiping
-    volumes:
-      -
-        containerPath: data
-        persistenceId: "shop_deleted#data#ea98115d-58dd-4c89-9aef-7f9a7efa9f66"
-        runSpecId: /shop/deleted
-        size: 16
-        uuid: ea98115d-58dd-4c89-9aef-7f9a7efa9f66
   shop_moved.instance-04d895de-4a12-4991-8b10-80640cefb75a:
     agentId: "00881e09-0fe2-49c0-96a7-6d245726615d-S3"
     host: worker.example

@@ -1250,19 +1250,6 @@ volumes:
         runSpecId: /shop/db
         size: 16
         uuid: "3eea5ade-478a-4e70-85f8-a128ca0cec47"
-  shop_deleted.instance-c3676f83-d302-41f2-873e-3f2d55bcd511:
-    agentId: "345dc83d-7b1c-4c69-9a5b-f7ae85211a55-S1"
-    host: worker.example
-    role: services
-    serviceId: /shop/deleted
-    state: wiping
-    volumes:
-      -
-        containerPath: data
-        persistenceId: "shop_deleted#data#c3676f83-d302-41f2-873e-3f2d55bcd511"
-        runSpecId: /shop/deleted
-        size: 16
-        uuid: c3676f83-d302-41f2-873e-3f2d55bcd511
   shop_ledger.instance-6d149581-6eda-41f0-8f5a-b0364dd56f8d:
     agentId: "345dc83d-7b1c-4c69-9a5b-f7ae85211a55-S0"
     host: voter1

@@ -1313,19 +1313,6 @@ volumes:
         runSpecId: /shop/db
         size: 16
         uuid: "8ef35094-19e7-4f5c-a30a-1c65f3129abe"
-  shop_deleted.instance-e2f28b25-e368-4bcd-9037-fb7e237f82e7:
-    agentId: f7bf7166-d09b-438b-b050-f5057c4c4a18-S3
-    host: worker.example
-    role: services
-    serviceId: /shop/deleted
-    state: wiping
-    volumes:
-      -
-        containerPath: data
-        persistenceId: "shop_deleted#data#e2f28b25-e368-4bcd-9037-fb7e237f82e7"
-        runSpecId: /shop/deleted
-        size: 16
-        uuid: e2f28b25-e368-4bcd-9037-fb7e237f82e7
   shop_ledger.instance-60591ac3-9a43-4fe0-8591-cc2cb6ba260a:
     agentId: f7bf7166-d09b-438b-b050-f5057c4c4a18-S3
     host: worker.example

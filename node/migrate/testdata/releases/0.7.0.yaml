@@ -1239,19 +1239,6 @@ volumes:
         runSpecId: /shop/db
         size: 16
         uuid: c7ddd270-4619-457d-a862-0a53616956f3
-  shop_deleted.instance-d85d38c8-99bf-422e-b291-d6ca6cab39f1:
-    agentId: "057e4199-0587-4916-b80b-5d8522a2caea-S1"
-    host: worker.example
-    role: services
-    serviceId: /shop/deleted
-    state: wiping
-    volumes:
-      -
-        containerPath: data
-        persistenceId: "shop_deleted#data#d85d38c8-99bf-422e-b291-d6ca6cab39f1"
-        runSpecId: /shop/deleted
-        size: 16
-        uuid: d85d38c8-99bf-422e-b291-d6ca6cab39f1
   shop_ledger.instance-af0d9c8a-71bf-4440-8368-b1b1be4d3123:
     agentId: "057e4199-0587-4916-b80b-5d8522a2caea-S1"
     host: worker.example
