@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -311,7 +310,7 @@ func (w *placedWork) checkVolumeProtocol() {
 		return err
 	}
 	for _, r.Operation = range []string{
-		wire.Check, wire.Measure, wire.Idle, wire.Export, wire.Copy, wire.Backup, wire.Restore, wire.List, wire.Verify,
+		wire.Check, wire.Measure, wire.Idle, wire.Backup, wire.Restore, wire.List, wire.Verify,
 		wire.Merge, wire.Publish, wire.Follow, wire.Fill,
 	} {
 		if err := call(w.thief.openStream(wire.Protocol)); !strings.Contains(fmt.Sprint(err), "only the leader") {
@@ -322,17 +321,15 @@ func (w *placedWork) checkVolumeProtocol() {
 	export, err := w.volumes.Dial(w.t.Context(), string(w.mesh.ID()))
 	w.owner.check(err)
 	defer export.Close()
-	r.Operation, r.Peer = wire.Export, string(w.owner.ID())
+	r.Operation, r.Peer, r.ForFill = wire.Publish, string(w.owner.ID()), true
 	w.owner.check(call(export))
 	r.Operation = wire.Read
 	for a, want := range map[*scriptedAgent]bool{w.owner: true, w.thief: false} {
 		s := a.openStream(wire.Protocol)
 		a.check(wire.NewWriter(s).Send(r))
-		target, err := os.Open(w.t.TempDir())
-		a.check(err)
-		if _, err := mirror.NewReceiver(w.t.Context(), s, target); (err == nil) != want {
+		target := mirror.Target{Replicas: make([]*mirror.Replica, 1)}
+		if _, err := target.Connect(s, "", "1"); (err == nil) != want {
 			w.t.Errorf("reading a volume that is exported to the owner: got %v, want access: %v", err, want)
 		}
-		a.check(target.Close())
 	}
 }

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"net"
 	"os"
@@ -14,7 +15,6 @@ import (
 	"muster/isolate/isolatetest"
 	"muster/isolate/volume/lineage"
 	"muster/node/agent/volume"
-	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
 )
 
@@ -27,17 +27,21 @@ func (n *testNode) beginCopy() (pass func(content string) error) {
 		serving.Go(func() { _ = n.Serve(ctx, far, "target") }) // the pass reports a failure
 		return near, nil
 	}
-	exported, err := n.call("old", wire.Request{Operation: wire.Export, Peer: "target", Ticket: "t"}, nil)
-	check(n.t, err)
-	conn := n.open("leader", "new", wire.Request{
-		Operation: wire.Copy, Ticket: "t", Sources: []wire.Volume{{ID: "old", Path: "data"}}, Lineages: exported.Lineages,
-	})
-	_, err = wire.NewReader(conn).Await(nil, nil)
-	check(n.t, err)
+	previous, sequence := "", uint64(0)
 	return func(content string) error {
 		check(n.t, os.WriteFile(n.path("old/log"), []byte(content), 0o600))
-		check(n.t, wire.NewWriter(conn).Send(wire.Request{Operation: wire.Copy}))
-		_, err := wire.NewReader(conn).Await(nil, nil)
+		publish := wire.Request{Operation: wire.Publish, Peer: "target", Ticket: rand.Text()}
+		publish.ForFill = true
+		conn := n.open("leader", "old", publish)
+		defer conn.Close()
+		published, err := wire.NewReader(conn).Await(nil, nil)
+		check(n.t, err)
+		sequence++
+		result, err := n.call("new", wire.Request{
+			Operation: wire.Fill, Ticket: publish.Ticket, Sources: []wire.Volume{{ID: "old", Path: "data"}},
+			Lineages: published.Lineages, Previous: previous, Sequence: sequence,
+		}, nil)
+		previous = result.Pass
 		return err
 	}
 }
@@ -97,7 +101,7 @@ func TestFencedVolumeRejectsOutdatedRequests(t *testing.T) {
 	_, err := n.call("new", wire.Request{Operation: wire.Idle, Generation: 2}, nil)
 	check(t, err)
 	for want, requests := range map[string][]wire.Request{
-		"generation 2, not 1": {{Operation: wire.Export, Generation: 1}, {Operation: wire.Backup, Generation: 1}},
+		"generation 2, not 1": {{Operation: wire.Publish, Generation: 1}, {Operation: wire.Backup, Generation: 1}},
 		"not overwritten":     {{Operation: wire.Restore, Store: &wire.Store{Location: n.path("backups")}}},
 	} {
 		for _, r := range requests {
@@ -112,7 +116,7 @@ func TestFencedVolumeRejectsOutdatedRequests(t *testing.T) {
 func TestCopyStopsAtTheDiskReserve(t *testing.T) {
 	n := newCrampedNode(t)
 	pass := n.beginCopy()
-	check(t, n.fill("volumes/filler", 1100))
+	check(t, errors.Join(pass("first"), n.fill("volumes/filler", 1100)))
 	if err := pass("more"); err == nil || !strings.Contains(err.Error(), "disk_reserve") {
 		t.Errorf("got %v, want the copy to stop", err)
 	}
@@ -121,18 +125,17 @@ func TestCopyStopsAtTheDiskReserve(t *testing.T) {
 func TestSourceLargerThanItsVolumeErasesNoTrash(t *testing.T) {
 	n := newCrampedNode(t)
 	check(t, errors.Join(n.fill("volumes/trash", 100), n.fill("old/data", 2000)))
-	from, fromErr := openDirectory(n.path("old"))
-	to, toErr := openDirectory(n.path("new"))
-	v, err := n.Volume("", "new")
-	check(t, errors.Join(fromErr, toErr, err))
-	defer closeAll([]*os.File{from, to})
-	near, far := net.Pipe()
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	defer near.Close()
-	sending.Go(func() { _ = mirror.Send(t.Context(), far, from) }) // the receiver gets the error
-	_, err = n.receiveVolume(t.Context(), near, v, to)
+	err := n.beginCopy()("more")
 	if _, erased := os.Stat(n.path("volumes/trash")); err == nil || erased != nil {
 		t.Errorf("got %v for the copy and %v for the trash, want only the copy to fail", err, erased)
+	}
+}
+
+func TestRequestOfTheOlderCopierIsRetried(t *testing.T) {
+	for operation, permanent := range map[string]bool{"export": false, "copy": false, "unknown": true} {
+		_, err := newTestNode(t).call("old", wire.Request{Operation: operation}, nil)
+		if failure, ok := errors.AsType[*wire.Error](err); !ok || failure.Permanent != permanent {
+			t.Errorf("%s: got %+v, want Permanent = %t", operation, failure, permanent)
+		}
 	}
 }

@@ -8,35 +8,33 @@ import (
 	"slices"
 	"sync"
 
-	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
 )
 
-// export lets one peer read some volumes, each on one stream. Published volumes share the stream of the first.
+// export lets one peer read a pass of some volumes on one stream.
 type export struct {
 	*call
-	ended   <-chan struct{}
-	read    map[wire.Volume]bool // guarded by Server.mu
-	readers *sync.WaitGroup
+	ended    chan struct{}
+	redeemed bool // guarded by Server.mu
+	readers  sync.WaitGroup
 }
 
 // serveExport keeps an export open until the leader closes the stream.
 func (s *Server) serveExport(ctx context.Context, c *call) error {
 	result := c.describeHistory()
-	if c.Operation == wire.Publish && !c.ForFill {
+	if !c.ForFill {
 		result.Spacing = s.spacingOf(c)
 	}
-	ended := make(chan struct{})
-	var readers sync.WaitGroup
-	defer readers.Wait() // they rely on the call's directories and locks
+	e := &export{call: c, ended: make(chan struct{})}
+	defer e.readers.Wait() // they rely on the call's directories and locks
 	s.mu.Lock()
-	s.exports[c.Ticket] = export{c, ended, map[wire.Volume]bool{}, &readers}
+	s.exports[c.Ticket] = e
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.exports, c.Ticket)
-		close(ended)
+		close(e.ended)
 	}()
 	if err := c.out.Send(wire.Event{Result: &result}); err != nil {
 		return err
@@ -45,35 +43,30 @@ func (s *Server) serveExport(ctx context.Context, c *call) error {
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// redeemTicket returns the export that a request may read. A ticket works once for each volume, because every stream
-// makes this node hash the volume and keep its index in memory.
-func (s *Server) redeemTicket(peer string, r wire.Request) (export, error) {
+// redeemTicket returns the export that a request may read. A ticket works once, because every stream makes this
+// node hash the volumes.
+func (s *Server) redeemTicket(peer string, r wire.Request) (*export, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e, found := s.exports[r.Ticket]
 	if !found || e.Peer != peer || len(r.Volumes) != 1 || !slices.Contains(e.Volumes, r.Volumes[0]) {
-		return e, errors.New("the volume is not exported to this peer")
+		return nil, errors.New("the volume is not exported to this peer")
 	}
-	if e.read[r.Volumes[0]] || e.Operation == wire.Publish && len(e.read) > 0 {
-		return e, errors.New("the ticket has already been used for this volume")
+	if e.redeemed {
+		return nil, errors.New("the ticket has already been used")
 	}
-	e.read[r.Volumes[0]] = true
+	e.redeemed = true
 	e.readers.Add(1)
 	return e, nil
 }
 
-// serveRead sends an exported volume to the peer that is copying it.
+// serveRead sends the exported volumes to the peer that is copying them.
 func (s *Server) serveRead(ctx context.Context, conn net.Conn, peer string, r wire.Request) error {
 	e, err := s.redeemTicket(peer, r)
 	if err != nil {
 		return err
 	}
 	defer e.readers.Done()
-	root, err := openVolume(e.volumes[slices.Index(e.Volumes, r.Volumes[0])])
-	if err != nil {
-		return err
-	}
-	defer root.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -86,10 +79,7 @@ func (s *Server) serveRead(ctx context.Context, conn net.Conn, peer string, r wi
 	}()
 	paced, done := s.cfg.Pace(ctx, peer, conn)
 	defer done()
-	if e.Operation == wire.Publish {
-		return s.sendPass(ctx, e.call, paced)
-	}
-	return mirror.Send(ctx, paced, root)
+	return s.sendPass(ctx, e.call, paced)
 }
 
 func (s *Server) dialSource(ctx context.Context, c *call, source wire.Volume) (_ io.ReadWriter, done func(), _ error) {

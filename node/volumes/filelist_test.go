@@ -62,7 +62,7 @@ func TestPassReadsOnlyItsChangesForTheFileList(t *testing.T) {
 	expectError(t, err, `damaged: "a/big" has the wrong content;`)
 }
 
-// A copy of release 0.6.0 has no list. After a rollback to it, the list is outdated.
+// A copy of release 0.6.0 has no list. After a rollback to it, the list was outdated.
 func TestVerdictDoesNotDependOnTheFileList(t *testing.T) {
 	for _, spoil := range []func(name string, earlier []byte) error{
 		func(name string, _ []byte) error { return os.Remove(name) },

@@ -57,8 +57,8 @@ func (s *Server) checkUnused(ctx context.Context, c *call) error {
 	return idle
 }
 
-// inheritLineages gives a call's volumes the lineages of the data that fills them. Data from an earlier release has
-// none, and continues in the lineages with which the volumes were created.
+// inheritLineages gives a call's volumes the lineages of the data that fills them. Data that has none yet
+// continues in the lineages with which the volumes were created.
 func (s *Server) inheritLineages(c *call, lineages []string) error {
 	for n, v := range c.volumes {
 		if n < len(lineages) && lineages[n] != "" {

@@ -82,7 +82,7 @@ type Server struct {
 	beforeWrite func() // lets tests crash a pass at each step
 
 	mu      sync.Mutex
-	exports map[string]export  // by ticket
+	exports map[string]*export // by ticket
 	writers map[string]*writer // the latest request that wrote to each volume, by volume.Volume.Key
 	backups map[string]chan struct{}
 	indexes map[string]*cachedIndex // by the key of the first published volume
@@ -91,7 +91,7 @@ type Server struct {
 // New returns a Server. It starts nothing.
 func New(cfg Config) *Server {
 	return &Server{
-		cfg: cfg, exports: map[string]export{}, writers: map[string]*writer{}, backups: map[string]chan struct{}{},
+		cfg: cfg, exports: map[string]*export{}, writers: map[string]*writer{}, backups: map[string]chan struct{}{},
 		indexes: map[string]*cachedIndex{}, beforeWrite: func() {},
 	}
 }
@@ -215,16 +215,17 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 		return s.serveSettle(ctx, c)
 	case wire.VerifyCopy:
 		return c.serveVerifyCopy(ctx)
-	case wire.Export, wire.Publish:
+	case wire.Publish:
 		return result, s.serveExport(ctx, c)
-	case wire.Copy:
-		return result, s.serveCopy(ctx, c)
 	case wire.Backup:
 		return s.serveBackup(ctx, c)
 	case wire.Snapshot:
 		return result, s.serveSnapshot(ctx, c)
 	case wire.Restore:
 		return s.serveRestore(ctx, c)
+	case "export", "copy":
+		// A leader of 0.7.0 sends these while it lacks the record of one of the nodes, so its next attempt can succeed.
+		return result, errors.New("the leader does not know the releases of both nodes yet")
 	}
 	return result, permanent(fmt.Errorf("unknown operation %q", c.Operation))
 }

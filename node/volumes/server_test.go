@@ -19,6 +19,7 @@ import (
 	"muster/isolate/volume/lineage"
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
+	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
 )
 
@@ -138,18 +139,23 @@ func TestBackupHasTheDataAtTheFreezeAndCanBeRestored(t *testing.T) {
 
 func TestOnlyTheNamedPeerCanReadAnExport(t *testing.T) {
 	n := newTestNode(t)
-	_, err := n.call("old", wire.Request{Operation: wire.Export, Peer: "target", Ticket: "t"}, nil)
+	_, err := n.call("old", wire.Request{Operation: wire.Publish, Peer: "target", Ticket: "t"}, nil)
 	check(t, err)
+	read := func(peer, volume, ticket string) error {
+		conn, target := n.open(peer, volume, wire.Request{Operation: wire.Read, Ticket: ticket}), mirror.Target{}
+		target.Replicas = make([]*mirror.Replica, 1)
+		_, err := target.Connect(conn, "", "1")
+		return err
+	}
 	for c, allowed := range map[[3]string]bool{
 		{"target", "old", "t"}: true, {"other", "old", "t"}: false,
 		{"target", "new", "t"}: false, {"target", "old", ""}: false,
 	} {
-		_, err := n.open(c[0], c[1], wire.Request{Operation: wire.Read, Ticket: c[2]}).Read(make([]byte, 1))
-		if (err == nil) != allowed {
+		if err := read(c[0], c[1], c[2]); (err == nil) != allowed {
 			t.Errorf("%v: got error %v, want allowed=%v", c, err, allowed)
 		}
 	}
-	if _, err := n.open("target", "old", wire.Request{Operation: wire.Read, Ticket: "t"}).Read(make([]byte, 1)); err == nil {
+	if read("target", "old", "t") == nil {
 		t.Error("the ticket works twice")
 	}
 }

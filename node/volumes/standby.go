@@ -365,8 +365,8 @@ func (s *Server) serveSettle(ctx context.Context, c *call) (result wire.Result, 
 // writers from modifying it.
 func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err error) {
 	verifies := c.Operation == wire.VerifyCopy
-	reads := c.Operation == wire.Export || c.Operation == wire.Publish || c.Operation == wire.Backup || verifies
-	writes := c.Operation == wire.Fill || c.Operation == wire.Copy || c.Operation == wire.Restore
+	reads := c.Operation == wire.Publish || c.Operation == wire.Backup || verifies
+	writes := c.Operation == wire.Fill || c.Operation == wire.Restore
 	var state volume.Copy
 	if v := c.volumes[0]; v.History.Generation == 0 && (reads || writes) {
 		if state, err = volume.ReadCopy(v.Dir); err != nil {

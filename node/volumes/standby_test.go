@@ -65,7 +65,7 @@ func copyUses() map[string]func(*copyNode) error {
 	}
 	return map[string]func(*copyNode) error{
 		"settle": request(wire.Request{Operation: wire.Settle}),
-		"export": request(wire.Request{Operation: wire.Export}),
+		"export": request(wire.Request{Operation: wire.Publish}),
 		"backup": request(wire.Request{Operation: wire.Backup, FromCopy: true}),
 		"launch": func(n *copyNode) error { return n.store.AdvanceForTask([]volume.Volume{n.own[1], n.own[0]}, 3) },
 		"undelete": func(n *copyNode) error {

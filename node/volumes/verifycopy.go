@@ -17,8 +17,8 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// damagedPass begins the ID of the pass of a damaged copy. No source knows that ID, whatever its release, so the next
-// pass compares all data.
+// damagedPass begins the ID of the pass of a damaged copy. No source knows that ID, so the next pass compares
+// all data.
 const damagedPass = "modified"
 
 // markDamaged stores the verdict with the copy. files is a result of nameDamagedFiles.
@@ -43,9 +43,8 @@ func (set *copySet) isDamaged() bool {
 	})
 }
 
-// basePass returns the pass from which the next one continues. If an earlier release has left the copy unverified, and
-// both nodes now have digests, it is one that makes the source compare all data. So it is if the volumes are from
-// different passes.
+// basePass returns the pass from which the next one continues. It is one that makes the source compare all data if the
+// volumes are from different passes, or if the copy has got its first content digest without being read.
 func (set *copySet) basePass() string {
 	if set.pass() != "" && slices.ContainsFunc(set.states, func(s volume.Copy) bool { return s.Pass != set.pass() }) {
 		return "mixed-" + set.pass()

@@ -27,7 +27,7 @@ type Volume struct {
 	Path      string `json:"path"`              // the volume's containerPath
 	Directory string `json:"directory"`         // its directory in the archive
 	Bytes     int64  `json:"bytes"`             // disk usage
-	Lineage   string `json:"lineage,omitempty"` // "" if an earlier release has written the backup
+	Lineage   string `json:"lineage,omitempty"` // "" in a backup from before lineages
 
 	Part // zero for the volumes of the manifest's own service and index
 }

@@ -63,7 +63,7 @@ var (
 
 // Latest returns an instance's newest backup. all is a result of ForService. Latest does not choose between lineages,
 // because the newer one may be the empty replacement of a lost volume. The exception is a branch that began after the
-// other one had ended. It skips unverified backups, except for those of earlier releases, which verified none.
+// other one had ended. It skips unverified backups, except for those without a lineage, which were never verified.
 func Latest(all []Backup, q Query) (Backup, error) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
 		return !q.Matches(b) || !b.Verified && b.Lineage != "" || !q.Since.IsZero() && !b.Time.After(q.Since)
@@ -90,7 +90,7 @@ func Latest(all []Backup, q Query) (Backup, error) {
 	return Backup{}, fmt.Errorf("%w, such as %s and %s", ErrAmbiguous, heads[0].Name(), heads[1].Name())
 }
 
-// inferredPrefix begins the lineage of data that an earlier release has written. See lineage.Inferred.
+// inferredPrefix begins the lineage of data from before lineages. See lineage.Inferred.
 const inferredPrefix = "0"
 
 // precedes reports whether b counts as an earlier state of the data in a newer backup.

@@ -15,7 +15,7 @@ type Backup struct {
 	Service string    `json:"serviceId"`
 	Index   int       `json:"index"`
 	Time    time.Time `json:"time"`              // the name has only whole seconds
-	Lineage string    `json:"lineage,omitempty"` // "" if an earlier release has written the backup
+	Lineage string    `json:"lineage,omitempty"` // "" in a backup from before lineages
 	Node    string    `json:"node,omitempty"`    // the instance's host name, if the service is global
 	Manual  bool      `json:"manual,omitempty"`
 

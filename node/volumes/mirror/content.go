@@ -12,7 +12,7 @@ import (
 // Digests summarize a tree as its source has read it.
 type Digests struct {
 	Metadata uint64 // see metadataDigest
-	Content  uint64 // see record.digest; 0 if the source runs a release that does not send it
+	Content  uint64 // see record.digest; 0 if the stored state of a copy lacks it
 }
 
 // emptyContent is the digest of a tree without data.
@@ -37,7 +37,7 @@ func hashContent(ctx context.Context, found *tree.WalkEntry, use func(record) er
 		return err
 	}
 	defer content.Close()
-	return readChunks(ctx, content, found.Size, minBlockSize, func(c *chunk) error {
+	return readChunks(ctx, content, found.Size, func(c *chunk) error {
 		return use(chunkRecord(found.Path, c))
 	})
 }
@@ -91,7 +91,7 @@ func (c *Checker) AddData(data []byte, offset int64) {
 }
 
 func (c *Checker) flush() {
-	c.pending.hash(minBlockSize)
+	c.pending.hash()
 	c.content += chunkRecord(c.path, &c.pending).digest()
 	c.pending.data, c.pending.blocks = c.pending.data[:0], c.pending.blocks[:0]
 }

@@ -4,7 +4,5 @@
 //
 // The copy itself is the only persistent state. A new connection starts by hashing what the copy already has.
 //
-// Source and Target use one connection for each pass, keep the index on disk, and write through a Journal. Send and
-// Receiver, in the files older*.go, are the copier of releases before 0.6.0, and serve only moves that involve such a
-// node. They keep their indexes in memory, and write in place.
+// Source and Target use one connection for each pass, keep the index on disk, and write in place or through a Journal.
 package mirror

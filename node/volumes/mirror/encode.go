@@ -36,8 +36,8 @@ func (e *encoder) write(kind byte, payload []byte) error {
 // writeBlocks replaces the blocks that the target has by references.
 func (e *encoder) writeBlocks(offset int64, data []byte) error {
 	sent := 0
-	for at := 0; at < len(data) && len(e.received) > 0; at += minBlockSize {
-		end := min(at+minBlockSize, len(data))
+	for at := 0; at < len(data) && len(e.received) > 0; at += blockSize {
+		end := min(at+blockSize, len(data))
 		number, found := e.received[keyOf(e.path, offset+int64(at), data[at:end])]
 		if !found {
 			continue
@@ -85,7 +85,7 @@ func (e *encoder) writeData(offset int64, data []byte) (err error) {
 
 // Limits for a packedFrame, in bytes. Earlier targets reject a source that raises them.
 const (
-	maxUnpacked = binary.MaxVarintLen64 + maxRunBlocks*minBlockSize
+	maxUnpacked = binary.MaxVarintLen64 + maxRunBlocks*blockSize
 	packWindow  = 256 << 10
 )
 

@@ -8,7 +8,7 @@ import (
 )
 
 func TestCompressionResumesAfterIncompressibleData(t *testing.T) {
-	noise := make([]byte, minBlockSize)
+	noise := make([]byte, blockSize)
 	_, err := rand.NewChaCha8([32]byte{}).Read(noise)
 	check(t, err)
 	e := &encoder{out: newFrameWriter(io.Discard), compress: true}
@@ -18,9 +18,9 @@ func TestCompressionResumesAfterIncompressibleData(t *testing.T) {
 
 	before := e.out.offset
 	for range 100 {
-		check(t, e.writeData(0, bytes.Repeat([]byte{'a'}, minBlockSize)))
+		check(t, e.writeData(0, bytes.Repeat([]byte{'a'}, blockSize)))
 	}
-	if sent := e.out.offset - before; sent > samplingInterval*minBlockSize {
+	if sent := e.out.offset - before; sent > samplingInterval*blockSize {
 		t.Errorf("100 compressible blocks took %d bytes", sent)
 	}
 }

@@ -65,7 +65,7 @@ func (f *listedFile) update(found *tree.WalkEntry, old *listedFile, written map[
 	defer buffers.Put(buffer)
 	for _, n := range changed {
 		c := &chunk{offset: n * chunkSize, data: buffer[:min(chunkSize, f.size-n*chunkSize)]}
-		c.read(content, minBlockSize)
+		c.read(content)
 		if c.err != nil {
 			return c.err
 		}

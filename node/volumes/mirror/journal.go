@@ -44,7 +44,7 @@ func (r *frameReader) readChanges(use func(change) error) error {
 		default:
 			f.fail()
 		}
-		if f.err != nil || c.extent.Offset%minBlockSize != 0 || c.extent.Length > chunkSize {
+		if f.err != nil || c.extent.Offset%blockSize != 0 || c.extent.Length > chunkSize {
 			return ErrDamaged
 		}
 		return use(c)

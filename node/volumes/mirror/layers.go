@@ -51,7 +51,7 @@ func decodeEntryRecord(value []byte) (*tree.Entry, stamp, error) {
 }
 
 const (
-	chunkBlocks = chunkSize / minBlockSize
+	chunkBlocks = chunkSize / blockSize
 	hashSize    = 17 // bytes for each block in a record
 )
 

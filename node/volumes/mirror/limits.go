@@ -12,7 +12,7 @@ import (
 // Either side may be a compromised node, so the memory that it can make the other side use is limited. Sizes are in
 // bytes.
 const (
-	maxMessage = 16 << 20  // without the hashes of blocks
+	maxMessage = 16 << 20
 	indexSlack = 256 << 20 // for entries that the tree no longer has
 	entryCost  = 256
 	blockCost  = 32
@@ -30,7 +30,7 @@ func costOf(e *tree.Entry) int64 {
 }
 
 // hashAllowance returns the memory for the hashes of a tree with the given disk usage, which may be compressed.
-func hashAllowance(bytes, blockSize int64) int64 { return 4 * blockCost * (bytes / blockSize) }
+func hashAllowance(bytes int64) int64 { return 4 * blockCost * (bytes / blockSize) }
 
 // ErrTreeSize means that the index of a copy would exceed the memory limit of its node.
 var ErrTreeSize = errors.New("the volume has too many files for the node's memory: choose a node with more memory")

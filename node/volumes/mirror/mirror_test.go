@@ -32,20 +32,39 @@ func openDir(t testing.TB, dir string) *os.File {
 	return f
 }
 
-// connect starts a sender that trusts timestamps of any age if trusting is set.
-func connect(t *testing.T, from, to string, trusting bool) *Receiver {
-	t.Helper()
+// fill runs a pass of one round that writes in place, and returns the number of bytes that it has transferred.
+func (s *standby) fill() (received int64, _ error) {
 	near, far := net.Pipe()
-	s := &sender{wire: newWire(far), root: openDir(t, from), copied: index{}, stableAge: stableAge}
-	if trusting {
-		s.stableAge = -time.Hour
-	}
+	ctx := s.t.Context()
 	var sending sync.WaitGroup
-	sending.Go(func() { _ = s.run(t.Context()); far.Close() }) // the receiver gets the error
-	t.Cleanup(func() { near.Close(); sending.Wait() })
-	r, err := NewReceiver(t.Context(), near, openDir(t, to))
-	check(t, err)
-	return r
+	defer sending.Wait()
+	defer near.Close()
+	sending.Go(func() {
+		_ = s.source.Serve(ctx, far, func() (time.Duration, error) { // the target gets the error
+			_, _, err := s.source.SendRound(ctx)
+			return 0, err
+		})
+	})
+	s.passes++
+	has, target := s.has, Target{Replicas: s.replicas}
+	s.has = ""
+	if _, err := target.Connect(near, has, fmt.Sprint(s.passes)); err != nil {
+		return 0, err
+	}
+	if err := target.Fill(ctx); err != nil {
+		return 0, err
+	}
+	s.has = fmt.Sprint(s.passes)
+	return target.Received.Load(), nil
+}
+
+// mustFill also checks the result.
+func (s *standby) mustFill(from, to string) (received int64) {
+	s.t.Helper()
+	received, err := s.fill()
+	check(s.t, err)
+	s.expectEqual(from, to)
+	return received
 }
 
 // describe lists a tree without using the code under test.
@@ -73,14 +92,6 @@ func describe(t testing.TB, root string) (lines []string) {
 	return lines
 }
 
-func expectEqual(t *testing.T, r *Receiver, from, to string) {
-	t.Helper()
-	check(t, r.RunPass(t.Context()))
-	if diff := cmp.Diff(describe(t, from), describe(t, to)); diff != "" {
-		t.Fatalf("the copy differs (-source +copy):\n%s", diff)
-	}
-}
-
 // mutate makes one random change, as a task might. Most errors mean that the change does not apply to the file.
 func mutate(random *rand.Rand, root *os.Root, outside string) {
 	path := func() string {
@@ -91,7 +102,7 @@ func mutate(random *rand.Rand, root *os.Root, outside string) {
 		}
 		return p
 	}
-	size := func() int64 { return []int64{0, 1, minBlockSize, 30_000, chunkSize + 5}[random.IntN(5)] }
+	size := func() int64 { return []int64{0, 1, blockSize, 30_000, chunkSize + 5}[random.IntN(5)] }
 	switch p, choice := path(), random.IntN(14); choice {
 	case 0:
 		_ = root.RemoveAll(p)
@@ -129,20 +140,20 @@ func mutate(random *rand.Rand, root *os.Root, outside string) {
 func TestCopyFollowsRandomChanges(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			from, to, outside := t.TempDir(), t.TempDir(), t.TempDir()
+			from, to, outside := t.TempDir(), memoryDir(t), t.TempDir()
 			untouched, random := describe(t, outside), rand.New(rand.NewPCG(seed, 1))
 			root, err := os.OpenRoot(from)
 			check(t, err)
 			defer root.Close()
-			r := connect(t, from, to, false)
+			r := newStandby(t, from, to)
 			for pass := range 12 {
 				for range 10 {
 					mutate(random, root, outside)
 				}
 				if pass%5 == 4 { // as after a crash
-					r = connect(t, from, to, false)
+					r = newStandby(t, from, to)
 				}
-				expectEqual(t, r, from, to)
+				r.mustFill(from, to)
 			}
 			if diff := cmp.Diff(untouched, describe(t, outside)); diff != "" {
 				t.Errorf("a symbolic link was followed:\n%s", diff)
@@ -152,11 +163,11 @@ func TestCopyFollowsRandomChanges(t *testing.T) {
 }
 
 func TestFinalPassRepairsChangesDuringEarlierPasses(t *testing.T) {
-	from, to, outside := t.TempDir(), t.TempDir(), t.TempDir()
+	from, to, outside := t.TempDir(), memoryDir(t), t.TempDir()
 	root, err := os.OpenRoot(from)
 	check(t, err)
 	defer root.Close()
-	r, done := connect(t, from, to, false), make(chan struct{})
+	r, done := newStandby(t, from, to), make(chan struct{})
 	go func() {
 		defer close(done)
 		random := rand.New(rand.NewPCG(1, 2))
@@ -170,16 +181,16 @@ func TestFinalPassRepairsChangesDuringEarlierPasses(t *testing.T) {
 			changing = false
 		default:
 		}
-		if err := r.RunPass(t.Context()); err != nil {
+		if _, err := r.fill(); err != nil {
 			<-done
 			t.Fatal(err)
 		}
 	}
-	expectEqual(t, r, from, to)
+	r.mustFill(from, to)
 }
 
 func TestLaterPassSendsOnlyChangedBlocksOfAMappedFile(t *testing.T) {
-	from, to := t.TempDir(), t.TempDir()
+	from, to := t.TempDir(), memoryDir(t)
 	name := filepath.Join(from, "db")
 	check(t, os.WriteFile(name, bytes.Repeat([]byte{1}, 4*chunkSize), 0o600))
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -189,21 +200,20 @@ func TestLaterPassSendsOnlyChangedBlocksOfAMappedFile(t *testing.T) {
 	check(t, err)
 	defer unix.Munmap(mapped)
 	mapped[chunkSize] = 2 // the page is now dirty, so further writes do not change the file's times
-	r := connect(t, from, to, false)
-	expectEqual(t, r, from, to)
-	before := r.Received.Load()
+	r := newStandby(t, from, to)
+	r.mustFill(from, to)
 	mapped[chunkSize] = 3
-	expectEqual(t, r, from, to)
-	if sent := r.Received.Load() - before; sent != minBlockSize {
-		t.Errorf("the second pass sent %d bytes, want one block of %d", sent, minBlockSize)
+	if sent := r.mustFill(from, to); sent != blockSize {
+		t.Errorf("the second pass sent %d bytes, want one block of %d", sent, blockSize)
 	}
 
-	// A sender that skips unchanged files must notice such a write too.
-	r = connect(t, from, to, true)
-	expectEqual(t, r, from, to)
+	// A source that skips unchanged files must notice such a write too.
+	r = newStandby(t, from, to)
+	r.source.stableAge = -time.Hour
+	r.mustFill(from, to)
 	waitForClockTick(t)
 	mapped[chunkSize] = 4
-	expectEqual(t, r, from, to)
+	r.mustFill(from, to)
 }
 
 // waitForClockTick returns when the coarse clock, which file systems use, has passed the present time.
@@ -214,29 +224,29 @@ func waitForClockTick(t *testing.T) {
 }
 
 func TestHugeSparseFileStaysSparse(t *testing.T) {
-	from, to := t.TempDir(), t.TempDir()
+	from, to := t.TempDir(), memoryDir(t)
 	f, err := os.Create(filepath.Join(from, "image"))
 	check(t, err)
 	_, err = f.WriteAt([]byte("middle"), 1<<39)
 	check(t, errors.Join(err, f.Truncate(1<<40), f.Close(), unix.Mkfifo(filepath.Join(from, "pipe"), 0o600)))
-	r := connect(t, from, to, false)
-	check(t, errors.Join(r.RunPass(t.Context()), r.Sync()))
+	received, err := newStandby(t, from, to).fill()
+	check(t, err)
 	var st unix.Stat_t
 	check(t, unix.Stat(filepath.Join(to, "image"), &st))
-	if st.Size != 1<<40 || st.Blocks*512 > 4*chunkSize || r.Received.Load() != minBlockSize {
-		t.Errorf("the copy has %d bytes in %d sectors after %d bytes were sent", st.Size, st.Blocks, r.Received.Load())
+	if st.Size != 1<<40 || st.Blocks*512 > 4*chunkSize || received != blockSize {
+		t.Errorf("the copy has %d bytes in %d sectors after %d bytes were sent", st.Size, st.Blocks, received)
 	}
 }
 
 func TestDamagedCopyFailsVerificationAndIsRepaired(t *testing.T) {
-	from, to := t.TempDir(), t.TempDir()
+	from, to := t.TempDir(), memoryDir(t)
 	check(t, os.WriteFile(filepath.Join(from, "a"), []byte("right"), 0o600))
-	r := connect(t, from, to, false)
-	expectEqual(t, r, from, to)
+	r := newStandby(t, from, to)
+	r.mustFill(from, to)
 	check(t, os.WriteFile(filepath.Join(to, "stray"), []byte("wrong"), 0o600))
-	if err := r.RunPass(t.Context()); !errors.Is(err, ErrMismatch) {
+	if _, err := r.fill(); !errors.Is(err, ErrMismatch) {
 		t.Fatalf("got error %v, want ErrMismatch", err)
 	}
 	check(t, os.WriteFile(filepath.Join(to, "a"), []byte("wrong"), 0o600))
-	expectEqual(t, connect(t, from, to, false), from, to)
+	r.mustFill(from, to)
 }

@@ -15,8 +15,8 @@ import (
 // chunkSize is the number of bytes in one read, and the most that one message carries.
 const chunkSize = 1 << 20
 
-// minBlockSize is small, which keeps a pass short when changes are scattered.
-const minBlockSize = 8 << 10
+// blockSize is small, which keeps a pass short when changes are scattered.
+const blockSize = 8 << 10
 
 // block is the hash of one block of a file. Blocks that hold only zeros are not listed, and are holes in the copy.
 type block struct {
@@ -35,16 +35,16 @@ type chunk struct {
 }
 
 // read fills the chunk. If the file has been truncated in the meantime, the missing bytes count as zeros.
-func (c *chunk) read(f *os.File, blockSize int64) {
+func (c *chunk) read(f *os.File) {
 	n, err := f.ReadAt(c.data, c.offset)
 	if clear(c.data[n:]); err != nil && err != io.EOF {
 		c.err = err
 		return
 	}
-	c.hash(blockSize)
+	c.hash()
 }
 
-func (c *chunk) hash(blockSize int64) {
+func (c *chunk) hash() {
 	for at, end := int64(0), int64(len(c.data)); at < end; at += blockSize {
 		if data := c.data[at:min(at+blockSize, end)]; !tree.IsZero(data) {
 			c.blocks = append(c.blocks, block{(c.offset + at) / blockSize, xxh3.Hash128(data)})
@@ -54,7 +54,7 @@ func (c *chunk) hash(blockSize int64) {
 
 // readChunks calls use for the chunks of a file in order, skipping holes. It reads and hashes several chunks
 // concurrently. A chunk's data is valid only during the call.
-func readChunks(ctx context.Context, f *os.File, size, blockSize int64, use func(*chunk) error) (err error) {
+func readChunks(ctx context.Context, f *os.File, size int64, use func(*chunk) error) (err error) {
 	var pending []chan *chunk
 	finishOldest := func() {
 		c := <-pending[0]
@@ -76,7 +76,7 @@ func readChunks(ctx context.Context, f *os.File, size, blockSize int64, use func
 		c := &chunk{offset: offset, data: buffers.Get().(*[chunkSize]byte)[:min(chunkSize, size-offset)]}
 		done := make(chan *chunk, 1)
 		pending = append(pending, done)
-		if read := func() { c.read(f, blockSize); done <- c }; size > chunkSize {
+		if read := func() { c.read(f); done <- c }; size > chunkSize {
 			go read()
 		} else {
 			read()

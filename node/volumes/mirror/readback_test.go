@@ -19,17 +19,17 @@ func TestWrittenBlocksAreReadBack(t *testing.T) {
 		return change{kind: makeFrame, entry: &e}
 	}
 	write := func(block int64) change {
-		return change{kind: writeFrame, extent: extent{block * minBlockSize, 4}, data: []byte("data")}
+		return change{kind: writeFrame, extent: extent{block * blockSize, 4}, data: []byte("data")}
 	}
 	var many []change
 	for n := range int64(maxUnreadExtents) {
 		many = append(many, write(n+1))
 	}
-	for _, first := range []change{write(0), {kind: zeroFrame, extent: extent{0, minBlockSize}}} {
+	for _, first := range []change{write(0), {kind: zeroFrame, extent: extent{0, blockSize}}} {
 		for _, later := range [][]change{{file("g")}, {{kind: removeFrame, payload: []byte("g")}}, many} {
 			for _, want := range []error{nil, ErrMismatch} {
 				to := t.TempDir()
-				a := newApplier(&Replica{Root: openDir(t, to), CheckSpace: unlimited})
+				a := newApplier(&Replica{Root: openDir(t, to), Admit: admitAll, CheckSpace: unlimited})
 				check(t, errors.Join(a.apply(file("f")), a.apply(first)))
 				var err error
 				if want != nil {

@@ -41,7 +41,7 @@ type receivedBlock struct {
 func scanJournal(ctx context.Context, journal io.ReaderAt) receivedBlocks {
 	r, path := receivedBlocks{journal: journal}, ""
 	add := func(key blockKey, at int64, data []byte) {
-		if len(r.blocks) < maxReceivedBlocks && len(data) > 0 && len(data) <= minBlockSize {
+		if len(r.blocks) < maxReceivedBlocks && len(data) > 0 && len(data) <= blockSize {
 			r.blocks = append(r.blocks, receivedBlock{key: key, at: at, sum: xxh3.Hash(data), length: int32(len(data))})
 		}
 	}
@@ -59,9 +59,9 @@ func scanJournal(ctx context.Context, journal io.ReaderAt) receivedBlocks {
 		case kind == writeFrame:
 			offset := f.number()
 			at := end - int64(len(f.rest))
-			for data := range slices.Chunk(f.rest, minBlockSize) {
+			for data := range slices.Chunk(f.rest, blockSize) {
 				add(keyOf(path, offset, data), at, data)
-				offset, at = offset+minBlockSize, at+minBlockSize
+				offset, at = offset+blockSize, at+blockSize
 			}
 		}
 	}

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"os"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -77,7 +74,7 @@ func pack(t testing.TB, size int) []byte {
 
 func TestDecompressionIsLimited(t *testing.T) {
 	for name, packed := range map[string][]byte{
-		"one frame": pack(t, maxUnpacked+1), "many frames": bytes.Repeat(pack(t, minBlockSize), 100),
+		"one frame": pack(t, maxUnpacked+1), "many frames": bytes.Repeat(pack(t, blockSize), 100),
 	} {
 		if _, plain, err := new(expander).expand(packedFrame, packed); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: got %d bytes and the error %v", name, len(plain), err)
@@ -93,39 +90,17 @@ func TestSourceLimitsTheKeysOfATarget(t *testing.T) {
 	}
 }
 
-func TestEarlierTargetGetsPlainFrames(t *testing.T) {
-	from := memoryDir(t)
-	check(t, os.WriteFile(from+"/letters", bytes.Repeat([]byte("abc"), 1<<10), 0o600))
-	s := newStandby(t, from, memoryDir(t))
-	near, far := net.Pipe()
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	defer near.Close()
-	sending.Go(func() {
-		_ = s.source.Serve(t.Context(), far, func() (time.Duration, error) { // the target gets the error
-			_, _, err := s.source.SendRound(t.Context())
-			return 0, err
-		})
-	})
-	target := Target{Replicas: s.replicas, in: newFrameReader(near), out: newFrameWriter(near), maxCost: 1 << 20}
-	check(t, target.out.sendJSON(requestFrame, map[string]string{"has": "", "pass": "1"}))
-	check(t, target.in.readJSON(offerFrame, &target.offer))
-	check(t, target.Fill(t.Context()))
-}
-
-func TestPassOfAnEarlierSourceLeavesTheContentUnverified(t *testing.T) {
+// Release 0.5.0 has committed such journals.
+func TestJournalWithoutContentDigestsLeavesTheContentUnverified(t *testing.T) {
 	to := memoryDir(t)
 	s := newStandby(t, to, to)
 	check(t, s.apply(sampleJournal(t), 0, unlimited))
-	var stream bytes.Buffer
-	w, r := newFrameWriter(&stream), s.replicas[0]
-	check(t, w.sendJSON(offerFrame, map[string]any{}))
+	var journal bytes.Buffer
+	w, r := newFrameWriter(&journal), s.replicas[0]
+	check(t, w.sendJSON(headerFrame, 0))
 	check(t, w.sendJSON(commitFrame, map[string]any{"digests": []uint64{r.Metadata}, "growth": []int{0}}))
-	target := Target{Replicas: s.replicas, Interrupted: bytes.NewReader(nil)}
-	_, err := target.Connect(duplex{&stream, new(bytes.Buffer)}, "1", "2")
-	check(t, err)
-	_, err = target.Record(t.Context(), new(bytes.Buffer), 0)
-	if check(t, errors.Join(err, r.Verify(t.Context(), r.Root))); r.Content != 0 {
+	check(t, s.apply(journal.Bytes(), 0, unlimited))
+	if check(t, r.Verify(t.Context(), r.Root)); r.Content != 0 {
 		t.Error("the digest of the previous pass remains")
 	}
 }

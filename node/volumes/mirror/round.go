@@ -113,7 +113,7 @@ func (r *round) dropRecord() {
 	if r.old.chunk == entryChunk {
 		r.remove(r.old.path)
 	} else {
-		r.growth -= int64(len(r.old.value)/hashSize)*minBlockSize - pageSize // the last block can be short
+		r.growth -= int64(len(r.old.value)/hashSize)*blockSize - pageSize // the last block can be short
 	}
 	r.store(record{key: r.old.key})
 	r.old.next()
@@ -215,7 +215,7 @@ func (r *round) compareContent(ctx context.Context, e *tree.Entry, content *os.F
 			r.compareChunk(e, record{key: r.old.key}, nil)
 		}
 	}
-	err := readChunks(ctx, content, e.Size, minBlockSize, func(c *chunk) error {
+	err := readChunks(ctx, content, e.Size, func(c *chunk) error {
 		clearBefore(c.offset / chunkSize)
 		r.compareChunk(e, chunkRecord(e.Path, c), c.data)
 		return cmp.Or(r.err, r.old.err)
@@ -247,18 +247,18 @@ func (r *round) compareChunk(e *tree.Entry, now record, data []byte) {
 	before, after := decodeHashes(old), decodeHashes(now.value)
 	offset := now.chunk * chunkSize
 	size := min(chunkSize, e.Size-offset)
-	for n := int64(0); n*minBlockSize < size; {
+	for n := int64(0); n*blockSize < size; {
 		first, isZero := n, after[n] == zero
 		for ; n < min(chunkBlocks, first+maxRunBlocks) && before[n] != after[n] && isZero == (after[n] == zero); n++ {
 			if before[n] == zero {
-				r.growth += minBlockSize
+				r.growth += blockSize
 			}
 		}
 		if n == first {
 			n++
 			continue
 		}
-		from, to := first*minBlockSize, min(n*minBlockSize, size)
+		from, to := first*blockSize, min(n*blockSize, size)
 		if r.announce(); isZero {
 			r.send(zeroFrame, appendNumbers(nil, offset+from, to-from))
 		} else {

@@ -17,7 +17,6 @@ type request struct {
 	Has  string `json:"has"` // the pass that the copy contains; "" if none
 	Pass string `json:"pass"`
 
-	// Release 0.5.0 neither sets nor reads these.
 	Compress bool `json:"compress,omitempty"` // the target accepts packedFrame
 	Resume   bool `json:"resume,omitempty"`   // the target has the journal of an interrupted pass
 }
@@ -44,7 +43,7 @@ type commit struct {
 	Growth  []int64       `json:"growth"`  // the most bytes by which each tree grows during the pass
 	Frozen  time.Duration `json:"frozen"`
 
-	Contents []uint64 `json:"contents,omitempty"` // see record.digest; nil from release 0.5.0
+	Contents []uint64 `json:"contents,omitempty"` // see record.digest; a journal on disk may lack it
 }
 
 // FrozenWork measures what a freeze covers, in bytes.
@@ -121,7 +120,7 @@ func (s *Source) loadIndex(ctx context.Context, r request) error {
 		}); err != nil {
 			return err
 		}
-		budget += hashAllowance(usage[n], minBlockSize)
+		budget += hashAllowance(usage[n])
 	}
 	if err := s.out.sendJSON(offerFrame, offer{s.Origin, true, usage, r.Resume}); err != nil {
 		return err

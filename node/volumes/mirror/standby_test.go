@@ -24,6 +24,8 @@ var errInjected = errors.New("injected failure")
 
 func unlimited(int64) error { return nil }
 
+func admitAll(*tree.Entry) error { return nil }
+
 // memoryDir returns a directory in which syncing is fast.
 func memoryDir(t testing.TB) string {
 	dir := t.TempDir()
@@ -50,7 +52,7 @@ func newStandby(t testing.TB, from, to string) *standby {
 	return &standby{
 		t:        t,
 		source:   Source{Roots: []*os.File{openDir(t, from)}, Index: &Index{}, Scratch: Scratch{t.TempDir(), unlimited}},
-		replicas: []*Replica{{Root: openDir(t, to), Admit: func(*tree.Entry) error { return nil }, CheckSpace: unlimited}},
+		replicas: []*Replica{{Root: openDir(t, to), Admit: admitAll, CheckSpace: unlimited}},
 	}
 }
 
@@ -222,7 +224,7 @@ func TestIdlePassWritesNothingAndMissesNoMappedWrite(t *testing.T) {
 	s.expectEqual(from, to)
 	waitForClockTick(t)
 	mapped[5] = 2
-	if s.pass(); s.idle || s.traffic > minBlockSize+600 {
+	if s.pass(); s.idle || s.traffic > blockSize+600 {
 		t.Errorf("idle=%v, with %d bytes of traffic for one block", s.idle, s.traffic)
 	}
 	s.expectEqual(from, to)

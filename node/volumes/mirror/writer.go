@@ -20,9 +20,9 @@ type extent struct{ Offset, Length int64 }
 
 // writer applies changes to a copy.
 type writer struct {
-	// CheckSpace, if set, can stop the writing of zeros on a file system that cannot punch holes.
+	// CheckSpace can stop the writing of zeros on a file system that cannot punch holes.
 	CheckSpace func() error
-	// Admit, if set, is called before an entry is created, and can reject it.
+	// Admit is called before an entry is created, and can reject it.
 	Admit func(*tree.Entry) error
 
 	tree        tree.Writer
@@ -71,10 +71,8 @@ func (w *writer) make(e *tree.Entry) (err error) {
 	if err := w.closeFile(); err != nil {
 		return err
 	}
-	if w.Admit != nil {
-		if err := w.Admit(e); err != nil {
-			return err
-		}
+	if err := w.Admit(e); err != nil {
+		return err
 	}
 	if err := w.tree.Create(e); err != nil {
 		return err
@@ -164,10 +162,8 @@ func (w *writer) zero(x extent) error {
 func (w *writer) writeZeros(x extent) error {
 	zeros := make([]byte, min(chunkSize, x.Length))
 	for done := int64(0); done < x.Length; done += chunkSize {
-		if w.CheckSpace != nil {
-			if err := w.CheckSpace(); err != nil {
-				return err
-			}
+		if err := w.CheckSpace(); err != nil {
+			return err
 		}
 		if _, err := w.content.WriteAt(zeros[:min(chunkSize, x.Length-done)], x.Offset+done); err != nil {
 			return err

@@ -112,9 +112,6 @@ func (s *Server) Dial(ctx context.Context, peer string) (net.Conn, error) {
 		return c, nil
 	}
 	c, err := s.cfg.Mesh.Dial(ctx, identity.PeerID(peer), wire.Protocol)
-	if errors.Is(err, host.ErrNoProtocol) {
-		return nil, &wire.Error{Message: "the node runs an earlier release: upgrade it first", Permanent: true}
-	}
 	if errors.Is(err, host.ErrUnreachable) {
 		s.cfg.Log.Debug("failed to dial a node for a volume transfer", "peer", peer, "err", err)
 		return nil, errors.New("the node is unreachable")

@@ -32,7 +32,7 @@ type Arrangement struct {
 	Action string `json:"action"`
 	Used   bool   `json:"used,omitempty"` // for Adopt: the volume must already exist
 
-	// Installed adds the installed copies to a ListShelved. Releases before 0.7.0 ignore it.
+	// Installed adds the installed copies to a ListShelved.
 	Installed bool `json:"installed,omitempty"`
 }
 

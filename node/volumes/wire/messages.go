@@ -19,8 +19,7 @@ const (
 	Fetch   = "fetch"   // send the backup that Restore would read from Store, in data frames; names no volumes
 )
 
-// EncryptedBackup is sent in place of Backup if the request has a Recipient. Earlier releases reject it, whereas they
-// would ignore the field and write plaintext.
+// EncryptedBackup is sent in place of Backup if the request has a Recipient.
 const EncryptedBackup = "encrypted-backup"
 
 // Operations for standby copies. A copy always has the data of one complete pass, or has never had any.
@@ -34,7 +33,7 @@ const (
 	// permanently if there is none. The volumes can then be used or exported, until a Follow with a higher Sequence.
 	Settle = "settle"
 	// VerifyCopy reads all data of a copy, and compares it with the source's digest from the last pass. It needs no
-	// source. It reports Time and Verified, which is zero if a node of an earlier release took part in that pass. If the
+	// source. It reports Time and Verified, which is zero if the copy has no digest of its content. If the
 	// error is Damaged, the next pass repairs the copy. A Backup of a copy makes the same check.
 	VerifyCopy = "verify-copy"
 )
@@ -46,13 +45,7 @@ const Snapshot = "snapshot"
 // Fill is like Follow for the new volumes of a move. They have no earlier pass to protect, so it writes in place.
 const Fill = "fill"
 
-// Operations of the older copier, with which releases before 0.6.0 move volumes.
-const (
-	Export = "export" // let Peer read the volumes with Ticket, as long as this stream is open
-	Copy   = "copy"   // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
-)
-
-// PassOptions modify a Publish, and are repeated in its Follow. Releases before 0.6.0 ignore them.
+// PassOptions modify a Publish, and are repeated in its Follow.
 type PassOptions struct {
 	ForFill bool `json:"forFill,omitempty"` // freeze nothing, and leave the passes of the standby copy alone
 	Stopped bool `json:"stopped,omitempty"` // fail if a task has the volumes; one round then gives their exact state
@@ -67,10 +60,9 @@ type Request struct {
 	// Generation is the highest generation that the volumes may have. See package offers/extension/generation.
 	Generation uint64 `json:"generation,omitempty"`
 	// With lists the volumes of other instances that must be captured at the same instant. The node appends them to
-	// Volumes. Releases before 0.6.0 ignore it.
+	// Volumes.
 	With []Companion `json:"with,omitempty"`
-	// Parts names the owners of the volumes in With, if a Backup writes them to one archive. Releases before 0.7.0
-	// ignore it.
+	// Parts names the owners of the volumes in With, if a Backup writes them to one archive.
 	Parts []Part `json:"parts,omitempty"`
 
 	// A node accepts only the term of its current leader. A request that writes to a volume cancels the one before it,
@@ -143,8 +135,7 @@ type Store struct {
 	OtherDisk bool `json:"otherDisk,omitempty"`
 }
 
-// Extension is the file name extension of a backup. Encryption does not change it, because an earlier release would
-// overlook the backup, and restore an older one or start empty.
+// Extension is the file name extension of a backup. Encryption does not change it.
 const Extension = ".tar.zst"
 
 // Event reports the progress or the end of an operation.
@@ -161,7 +152,7 @@ type Progress struct {
 	Total int64  `json:"total,omitempty"` // bytes; 0 if unknown
 }
 
-// Result is the result of an operation, or of one pass of Copy.
+// Result is the result of an operation.
 type Result struct {
 	Usage    []int64   `json:"usage,omitempty"`         // bytes in each volume
 	Bytes    int64     `json:"bytes,omitempty"`         // size of the archive, or bytes copied

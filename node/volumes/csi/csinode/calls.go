@@ -62,10 +62,7 @@ func callLeader[T any](ctx context.Context, f *Feature, name string, argument an
 func callPeer[T any](ctx context.Context, f *Feature, peer, name string, argument any) (out T, err error) {
 	request := feature.Request{Method: http.MethodPost, Path: callPath + name, Peer: peer}
 	response, err := feature.Call[reply[T]](ctx, f.cfg.Client, request, call[any]{f.cfg.AgentID(), argument})
-	switch {
-	case feature.Status(err) == http.StatusNotFound:
-		return out, protocol.Errorf(0, "the leader does not support CSI volumes: upgrade all voters")
-	case response.Error != nil:
+	if response.Error != nil {
 		return out, response.Error
 	}
 	return response.Result, err
@@ -156,8 +153,8 @@ func stepRoute[T any](f *Feature, name string, serve func(context.Context, T) (a
 	})
 }
 
-// callRoute declares a call that reports every error in its reply. Earlier releases treat any status but 200 as a
-// permanent failure. With leader.OnLeader or leader.OnlyLeader, an election would therefore fail their launches.
+// callRoute declares a call that reports every error in its reply. The reply has the code by which the caller
+// tells whether to retry, so that an election does not fail a launch.
 func callRoute[T any](name string, serve func(ctx context.Context, from string, c call[T]) (any, error)) feature.Route {
 	return feature.Route{
 		Pattern: "POST " + callPath + name, At: feature.OnNamedNode, Audience: feature.Members,
