@@ -373,9 +373,9 @@ func TestIdentityIsCreatedOnce(t *testing.T) {
 		t.Errorf("loaded certificate %+v (error %v), want the founding node's certificate", c, err)
 	}
 	m, err := identity.LoadMembership(dir)
-	token := identity.NewToken(m.CACertificate, m.Secret, []string{"10.0.0.1:5055"})
-	if err != nil || token.Cluster() != f.ClusterID || m.Secret != nil {
-		t.Errorf("loaded token %+v (error %v), want the cluster's ID and no secret", token, err)
+	token := identity.NewToken(m.CACertificate, f.Secret, []string{"10.0.0.1:5055"})
+	if err != nil || token.Cluster() != f.ClusterID {
+		t.Errorf("loaded token %+v (error %v), want the cluster's ID", token, err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {

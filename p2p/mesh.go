@@ -92,9 +92,6 @@ func New(cfg Config) (*Mesh, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
-	if err := id.DiscardJoinSecret(); err != nil { // a node must start even if its disk is full
-		cfg.Log.Warn("failed to delete the stored join secret; retrying at the next start", "err", err)
-	}
 	if cfg.Verify != nil {
 		id.SetVerifier(cfg.Verify)
 	}

@@ -44,9 +44,9 @@ func (j *job) objectStore(u *url.URL) s3client.Config {
 	return s
 }
 
-// getObject reads s3://bucket/key. As in Amazon's tools, the key is used literally. Earlier releases decoded %XX
-// escapes in the key, so the decoded key is tried if the literal key does not exist. AccessDenied also counts as a
-// missing key, because S3 returns that error to callers that may not list the bucket.
+// getObject reads s3://bucket/key. As in Amazon's tools, the key is used literally. Stored definitions may have
+// %XX escapes in the key, so the decoded key is tried if the literal key does not exist. AccessDenied also counts as
+// a missing key, because S3 returns that error to callers that may not list the bucket.
 func (j *job) getObject(ctx context.Context, u *url.URL, p part) (content, error) {
 	bucket, err := s3client.New(j.objectStore(u), u.Host, j.fetcher.client)
 	if err != nil {

@@ -39,7 +39,7 @@ type Source struct {
 	Digest   string    `json:"digest"` // what the name resolved to: the manifest, or an index that lists it
 	Resolved time.Time `json:"resolved"`
 	Holders  []string  `json:"holders,omitempty"` // the nodes that store a pushed image
-	// PushedAs is the canonical name of a cached pushed image. Earlier releases do not record it.
+	// PushedAs is the canonical name of a cached pushed image. An entry may lack it until its next pull.
 	PushedAs string `json:"pushed_as,omitempty"`
 	// Blobs, if set, are the only blobs that the manifest may name. The leader authorizes a push by this list, without
 	// reading the manifest.
@@ -148,7 +148,7 @@ func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials)
 	return p.locateExternal(ctx, ref, auth, query)
 }
 
-// lookupAtSite checks the digest of the result, because nodes of earlier releases ignore Query.Digest.
+// lookupAtSite checks the digest of the result, because the node that has responded may be untrusted.
 func (s *Store) lookupAtSite(ctx context.Context, q Query) *Source {
 	if found := s.cluster.LookupAtSite(ctx, q); found != nil && (q.Digest == "" || q.Digest == found.Digest) {
 		source := *found

@@ -32,7 +32,7 @@ type Image struct {
 	Made   time.Time // creation time recorded in the image
 	Used   time.Time // when a container last requested the image
 
-	Defaults *format.Defaults `json:",omitempty"` // nil if an earlier release has pulled the image
+	Defaults *format.Defaults `json:",omitempty"` // if nil, they are read from the blobs
 }
 
 // Run is the runtime configuration of an image.
@@ -62,7 +62,7 @@ type catalog struct {
 	// images are evicted last. The service or job needs them for its next start, and the registry may be unreachable by
 	// then.
 	Retained map[string][]string `json:",omitempty"`
-	// RetainedOrder lists keys of Retained, the most recently used last. It lacks those of earlier releases.
+	// RetainedOrder lists keys of Retained, the most recently used last. It may lack some of them.
 	RetainedOrder []string `json:",omitempty"`
 
 	Held []blob.Ref `json:",omitempty"` // see Store.SetHeldBlobs

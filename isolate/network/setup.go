@@ -88,8 +88,8 @@ func (s *Step) lease(ctx context.Context, spec *isolate.Spec, ports []bridge.Por
 var errAwaitingBlock = errors.New("waiting for an address block")
 
 // tryLease leases an address in the cluster network, if that network is enabled. The node first needs an address block
-// from the leader, but there may be no leader, or it may run an earlier release. After a timeout, tryLease therefore
-// falls back to the bridge's private subnet. All waiting containers share the same deadline.
+// from the leader, but there may be no leader. After a timeout, tryLease therefore falls back to the bridge's
+// private subnet. All waiting containers share the same deadline.
 func (s *Step) tryLease(spec *isolate.Spec, ports []bridge.Port, canWait bool) (bridge.Lease, error) {
 	id, link := spec.ID, s.linkName(spec.ID)
 	if !s.cfg.routed {

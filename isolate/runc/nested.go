@@ -115,7 +115,7 @@ func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 		Path: path, Args: args, Env: mergeEnv(above.Env, spec.Env), Dir: above.Dir,
 		UID: above.UID, GID: above.GID, Groups: above.Groups, Rights: above.Rights, Seccomp: above.Seccomp,
 	}
-	if task.Seccomp && len(task.Rights.Filter) == 0 { // muster 0.6.0 or earlier started the parent
+	if task.Seccomp && len(task.Rights.Filter) == 0 { // the parent's shim has applied a built-in filter
 		if err := d.rights.useDefaultFilter(0, &task.Rights); err != nil {
 			return nil, err
 		}

@@ -31,7 +31,7 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	}
 	signal := unix.Signal(sig)
 
-	// Make room for the exit status before the container can exit. An earlier release has reserved no space for it.
+	// Make room for the exit status before the container can exit. Its directory may have no reserved space.
 	if isTerminating(signal) && len(task.Inside) > 0 {
 		d.useSpare()
 	}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -21,7 +19,6 @@ import (
 
 // Config configures a Step.
 type Config struct {
-	Dir           string     // directory in which earlier releases stored the secret files of containers; required
 	HostPaths     string     // host paths that tasks may mount, such as "/srv,/etc/ssl:ro" [none]
 	Secrets       secret.Dir // secrets that tasks can reference [none]
 	LocalDir      string     // directory for named volumes of Docker's local driver, otherwise hidden from tasks [none]
@@ -33,7 +30,6 @@ type Config struct {
 
 // Step is the isolate.Step that prepares volumes.
 type Step struct {
-	dir              string
 	secrets          secret.Dir
 	local            string
 	groups           string
@@ -52,7 +48,7 @@ func New(cfg Config) (*Step, error) {
 	if err != nil {
 		return nil, fmt.Errorf("host_path_volumes: %w", err)
 	}
-	s := &Step{dir: cfg.Dir, secrets: cfg.Secrets, local: cfg.LocalDir, groups: cfg.GroupDir, host: host}
+	s := &Step{secrets: cfg.Secrets, local: cfg.LocalDir, groups: cfg.GroupDir, host: host}
 	s.mountRecords, s.fstab = cfg.MountRecords, "/etc/fstab"
 	for _, dir := range strings.Split(cfg.CreatableDirs, ":") {
 		if dir == "" {
@@ -246,26 +242,8 @@ func (s *Step) secretVolume(spec *isolate.Spec, v *mesos.Volume) (isolate.Volume
 	return isolate.Volume{Files: &isolate.Files{List: []isolate.File{file}}}, err
 }
 
-// Cleanup removes the secret files that an earlier release stored for a container.
-func (s *Step) Cleanup(_ context.Context, id isolate.ID) error {
-	if !filepath.IsLocal(string(id)) || strings.ContainsRune(string(id), '/') || id == "." {
-		return nil // not a valid container ID
-	}
-	return os.RemoveAll(filepath.Join(s.dir, string(id)))
-}
+// Cleanup does nothing, because the step creates nothing that belongs to one container.
+func (*Step) Cleanup(context.Context, isolate.ID) error { return nil }
 
-// List returns the containers that have secret files.
-func (s *Step) List() ([]isolate.ID, error) {
-	entries, err := os.ReadDir(s.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var ids []isolate.ID
-	for _, e := range entries {
-		ids = append(ids, isolate.ID(e.Name()))
-	}
-	return ids, nil
-}
+// List returns no container. See Cleanup.
+func (*Step) List() ([]isolate.ID, error) { return nil, nil }

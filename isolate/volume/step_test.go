@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,7 +47,7 @@ func docker(driver, to string, options ...string) *mesos.Volume {
 
 func step(t *testing.T, hostPaths, create string) *Step {
 	t.Helper()
-	s, err := New(Config{Dir: filepath.Join(t.TempDir(), "secrets"), HostPaths: hostPaths, CreatableDirs: create})
+	s, err := New(Config{HostPaths: hostPaths, CreatableDirs: create})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -252,35 +251,10 @@ func TestSecretsAreNotWrittenToDisk(t *testing.T) {
 			t.Errorf("%+v: %+v", v, f)
 		}
 	}
-	if ids, err := s.List(); err != nil || len(ids) > 0 {
-		t.Errorf("%v, %v", ids, err)
-	}
 }
 
-func TestSecretFilesOfEarlierReleasesAreRemoved(t *testing.T) {
+func TestSecretReferenceNeedsASecretDirectory(t *testing.T) {
 	s := step(t, "", "")
-	if err := os.MkdirAll(filepath.Join(s.dir, "c1"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if ids, err := s.List(); err != nil || !slices.Equal(ids, []isolate.ID{"c1"}) {
-		t.Errorf("%v, %v", ids, err)
-	}
-	for range 2 {
-		if err := s.Cleanup(t.Context(), "c1"); err != nil {
-			t.Error(err)
-		}
-	}
-	if ids, err := s.List(); err != nil || len(ids) > 0 {
-		t.Errorf("%v, %v", ids, err)
-	}
-	for _, id := range []isolate.ID{"", ".", "..", "../x"} {
-		if err := s.Cleanup(t.Context(), id); err != nil {
-			t.Error(err)
-		}
-	}
-	if _, err := os.Stat(s.dir); err != nil {
-		t.Error(err)
-	}
 	reference := asSecret("", "a")
 	reference.Source.Secret = &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: proto.String("key")}}
 	_, _, err := prepared(t, s, reference)
@@ -323,7 +297,7 @@ func TestMemory(t *testing.T) {
 
 func TestNamedVolumesPersist(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "volumes")
-	s, err := New(Config{Dir: t.TempDir(), LocalDir: dir})
+	s, err := New(Config{LocalDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -379,7 +353,7 @@ func TestDuplicateTargetsAreRejected(t *testing.T) {
 }
 
 func TestDefaultContainerInfoIsApplied(t *testing.T) {
-	open := func(text string) (*Step, error) { return New(Config{Dir: t.TempDir(), Default: text}) }
+	open := func(text string) (*Step, error) { return New(Config{Default: text}) }
 	s, err := open(`{"type":"MESOS","volumes":[{"host_path":"/etc","container_path":"/shared","mode":"RO"},{"host_path":"own","container_path":"/own","mode":"RW"}]}`)
 	if err != nil {
 		t.Fatal(err)

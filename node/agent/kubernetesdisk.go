@@ -6,6 +6,7 @@ import (
 
 	"muster/node/agent/workload"
 	"muster/offers/acl"
+	"muster/offers/mesos"
 )
 
 // isKubernetesNode reports whether an executor runs a kubelet. No other built-in scheduler has a custom executor.
@@ -14,16 +15,11 @@ func isKubernetesNode(e *workload.Executor) bool {
 	return custom && e.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal
 }
 
-// evictVolumeUsers evicts the pods of a Kubernetes node that use a persistent volume. The tasks of earlier releases
-// show only that their pod uses some volume.
+// evictVolumeUsers evicts the pods of a Kubernetes node that use a persistent volume.
 func (a *Agent) evictVolumeUsers(e *workload.Executor, volume, why string) {
+	namesVolume := func(l *mesos.Label) bool { return l.GetKey() == "muster.uses-volume" && l.GetValue() == volume }
 	for _, t := range e.SortedTasks() {
-		labels := map[string][]string{}
-		for _, l := range t.Info().GetLabels().GetLabels() {
-			labels[l.GetKey()] = append(labels[l.GetKey()], l.GetValue())
-		}
-		used := labels["muster.uses-volume"]
-		if slices.Contains(used, volume) || used == nil && slices.Contains(labels["muster.stateful"], "true") {
+		if slices.ContainsFunc(t.Info().GetLabels().GetLabels(), namesVolume) {
 			a.evict(t, why, time.Second) // it goes on filling the disk
 		}
 	}

@@ -80,7 +80,7 @@ func (a *Agent) restore(state *checkpoint.State) {
 			t.SetPhase(workload.Terminated)
 		} else {
 			t.Claim = a.restoredClaim(t.Framework, t.Info().GetResources())
-			if rejected := checkOfflinePolicy(t); rejected != nil { // an earlier release accepted any label
+			if rejected := checkOfflinePolicy(t); rejected != nil { // a running task is never killed for that
 				a.log.Warn("ignoring the offline labels of a task", "task_id", t.Key.Task, "err", rejected.message)
 			}
 		}

@@ -201,7 +201,7 @@ func keyArchive(key string) string {
 
 // VolumeConfig returns the configuration for creating task volumes.
 func (c Config) VolumeConfig() volume.Config {
-	v := volume.Config{Dir: filepath.Join(c.Dir, "volume-secrets"), HostPaths: c.HostPathVolumes, CreatableDirs: c.HostPathCreate, Default: c.DefaultContainer, Secrets: secret.Dir(c.SecretDir)}
+	v := volume.Config{HostPaths: c.HostPathVolumes, CreatableDirs: c.HostPathCreate, Default: c.DefaultContainer, Secrets: secret.Dir(c.SecretDir)}
 	v.GroupDir, v.MountRecords = filepath.Join(c.Dir, "group-volumes"), filepath.Join(c.Dir, "host-mounts")
 	if c.LocalVolumes {
 		v.LocalDir = filepath.Join(c.Dir, "volumes")

@@ -131,7 +131,6 @@ var Kinds = []Kind{
 	{Pattern: "cluster-network/ingress/muster-*"},
 	{Pattern: "secrets/*/manifest.json"},
 	{Pattern: "secrets/"},
-	{Pattern: "volume-secrets/"},
 	// Locks, logs and files that were set aside.
 	{Pattern: "lock"},
 	{Pattern: "quorum/lock"},

@@ -13,11 +13,17 @@ import (
 type dirStep struct {
 	name    string
 	convert func(node config.Config) (changed bool, _ error)
+	// optional means that the daemon works safely with the old shape, so a failure is only logged.
+	optional bool
 }
 
 // dirSteps run in order, at every start of a daemon.
 var dirSteps = []dirStep{
-	{"closed ports", pinClosedPorts},
+	{name: "closed ports", convert: pinClosedPorts},
+	{name: "secret files", convert: deleteSecretFiles, optional: true},
+	{name: "join secret", convert: deleteJoinSecret, optional: true},
+	{name: "volume guards", convert: removeVolumeGuards, optional: true},
+	{name: "machine resolver", convert: pinMachineResolver, optional: true},
 }
 
 // Dir converts the data directory of a node whose daemon is not running. Call it after datadir.Check, and before the
@@ -25,10 +31,13 @@ var dirSteps = []dirStep{
 func Dir(dir string, log *slog.Logger) error {
 	for _, step := range dirSteps {
 		changed, err := step.convert(config.Config{Dir: dir})
-		if err != nil {
+		switch {
+		case err != nil && !step.optional:
 			return fmt.Errorf("migrate the data directory %s: %s: %w", dir, step.name, err)
-		}
-		if changed {
+		case err != nil:
+			log.Error("failed to migrate the data directory; restart the daemon when its disk is writable",
+				"step", step.name, "err", err)
+		case changed:
 			log.Info("migrated the data directory", "step", step.name)
 		}
 		crash.At(crash.Migrated(step.name))

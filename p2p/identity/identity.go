@@ -29,8 +29,7 @@ const (
 // admitted.
 type Membership struct {
 	CACertificate []byte `json:"ca_certificate"`
-	Certificate   []byte `json:"certificate"`      // this node's certificate
-	Secret        []byte `json:"secret,omitempty"` // the join secret, stored only by earlier releases
+	Certificate   []byte `json:"certificate"` // this node's certificate
 
 	// The remaining fields are set during and after a CA rotation.
 	Authorities [][]byte `json:"authorities,omitempty"` // certificates of the other trusted CAs
@@ -42,7 +41,6 @@ type Membership struct {
 // Identity is a node's key and verified membership, as loaded from disk.
 type Identity struct {
 	dir        string
-	Secret     []byte // see Membership.Secret; never written back
 	Key        ed25519.PrivateKey
 	Peer       PeerID
 	Cluster    string
@@ -134,7 +132,7 @@ func newIdentity(dir string, key ed25519.PrivateKey, p PeerID, m Membership) (*I
 	if err != nil {
 		return nil, err
 	}
-	id := &Identity{dir: dir, Secret: m.Secret, Key: key, Peer: p, Cluster: t.cluster}
+	id := &Identity{dir: dir, Key: key, Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)
 	return id, id.setCertificate(m.Certificate)
 }
@@ -226,17 +224,6 @@ func Load(dir string) (*Identity, error) {
 		return nil, fmt.Errorf("membership in %s: %w", dir, err)
 	}
 	return id, nil
-}
-
-// DiscardJoinSecret deletes the join secret that an earlier release has stored with the membership.
-func (id *Identity) DiscardJoinSecret() error {
-	id.mu.Lock()
-	defer id.mu.Unlock()
-	if len(id.Secret) == 0 {
-		return nil
-	}
-	id.Secret = nil
-	return id.persistAndApply(id.trust.Load(), id.Credential())
 }
 
 // HasMembership reports whether the node in dir is or was a member of a cluster.

@@ -27,7 +27,7 @@ type Day struct {
 	PeakMem  float64 `json:"peakMem,omitempty"`  // since the instance started, so the need at startup never expires
 	OOMLimit float64 `json:"oomLimit,omitempty"` // the memory limit that caused an OOM kill
 
-	// Also highest values. A node of 0.5.0 records none of them, and a leader of 0.5.0 drops them.
+	// Also highest values. A stored day may lack them.
 	StarvedCPUs float64 `json:"starvedCpus,omitempty"` // the request with which it had Contention
 	CappedCPUs  float64 `json:"cappedCpus,omitempty"`  // the request, if the node also made it the limit
 	RereadMem   float64 `json:"rereadMem,omitempty"`   // the memory with which it kept rereading files

@@ -43,7 +43,7 @@ func (d Day) Resize(request, target Resources) Resources {
 	return r
 }
 
-// atMost ignores a capacity of 0, because earlier releases record none.
+// atMost ignores a capacity of 0, which means that no day has recorded one.
 func atMost(amount, capacity float64) float64 {
 	if capacity == 0 {
 		return amount

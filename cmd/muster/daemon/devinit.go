@@ -7,6 +7,7 @@ import (
 	"muster/isolate/lib/durable"
 	"muster/node"
 	"muster/node/config"
+	"muster/node/migrate"
 	"muster/node/problems"
 	"muster/p2p/identity"
 )
@@ -15,19 +16,16 @@ import (
 // nodes do not, so that a later run can add nodes.
 func initDev(first config.Config) (string, error) {
 	file := filepath.Join(first.Dir, "dev-join-token")
-	var token identity.Token
-	switch id, err := identity.Load(first.IdentityDir()); {
-	case !identity.HasMembership(first.IdentityDir()):
-		if token, err = node.Init(first, problems.DevCluster); err != nil {
+	if identity.HasMembership(first.IdentityDir()) {
+		if err := migrate.SaveDevToken(first, file); err != nil {
 			return "", err
 		}
-	case err != nil:
-		return "", err
-	case len(id.Secret) > 0: // created by an earlier release
-		token = id.Token(id.Secret, first.MeshAddresses())
-	default:
 		stored, err := os.ReadFile(file)
 		return string(stored), err
+	}
+	token, err := node.Init(first, problems.DevCluster)
+	if err != nil {
+		return "", err
 	}
 	return token.String(), durable.WriteFile(file, []byte(token.String()), 0o600)
 }

@@ -94,6 +94,7 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 		// Check containers only if the disk works, because a broken disk would fail this check too.
 		containers := preflight.Containers(c.Context(), cfg)
 		found = append(found, containers)
+		found = append(found, examineOldContainers(cfg)...)
 		if containers.Verdict == fine && os.Geteuid() == 0 {
 			found = append(found, preflight.Network(cfg))
 		}

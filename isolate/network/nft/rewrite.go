@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Write sets the content of the table to what fill adds. It uses Rewrite. If that fails, for example because an earlier
-// release or another program has given a chain a different hook, it uses Replace and calls fill again.
+// Write sets the content of the table to what fill adds. It uses Rewrite. If that fails, for example because another
+// program has given a chain a different hook, it uses Replace and calls fill again.
 func (t Table) Write(fill func(*Transaction)) error {
 	tx := t.Rewrite()
 	if fill(tx); tx.Commit() == nil {

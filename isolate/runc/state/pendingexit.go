@@ -55,8 +55,8 @@ func readHeldExit(proc string) *ExitRecord {
 	return nil
 }
 
-// readExitArguments supports the keepers of earlier releases, which have no memfd. After a failed write, they execute
-// "muster-shim end DIRECTORY CODE SIGNAL".
+// readExitArguments reads the status from a keeper that has no memfd, and cannot be replaced while its container runs.
+// After a failed write, it executes "muster-shim end DIRECTORY CODE SIGNAL".
 func readExitArguments(proc string) *ExitRecord {
 	line, err := os.ReadFile(proc + "/cmdline")
 	args := strings.Split(string(line), "\x00")

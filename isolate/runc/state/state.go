@@ -305,7 +305,8 @@ type Privileges struct {
 	// NewPrivileges lets setuid binaries and file capabilities gain the capabilities in Bounding.
 	NewPrivileges bool `json:",omitempty"`
 
-	// Filter is the seccomp program, as an array of struct sock_filter. muster 0.6.0 and earlier omit the default one.
+	// Filter is the seccomp program, as an array of struct sock_filter. The file of a running container
+	// may omit the default one; see migrate.OldContainers.
 	Filter []byte
 	// KeyringDenied means that Filter denies the keyring system calls, so the container needs no keyring of its own.
 	KeyringDenied bool `json:",omitempty"`

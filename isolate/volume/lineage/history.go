@@ -29,7 +29,7 @@ const lineageDigits = 16
 // New returns the record of an empty volume, which starts a lineage.
 func New(id string) Record { return Record{ID: id, Lineage: lineageFrom("1", rand.Text())} }
 
-// Inferred returns the record of a volume whose data an earlier release has written. The result depends only on the ID,
+// Inferred returns the record of a volume that has data, but no record. The result depends only on the ID,
 // so it is stable even while a full disk keeps it from being stored. Only such lineages begin with "0".
 func Inferred(id string) Record { return Record{ID: id, Lineage: lineageFrom("0", id), Generation: 1} }
 

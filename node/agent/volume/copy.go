@@ -20,7 +20,7 @@ type Copy struct {
 	Generation uint64    `json:"generation,omitempty"` // of its source
 	Cost       int64     `json:"cost,omitempty"`       // see mirror.Replica
 	Digest     uint64    `json:"digest,omitempty"`     // of the metadata; see mirror.Digests
-	Content    uint64    `json:"content,omitempty"`    // see mirror.Digests; release 0.5.0 drops it with each update
+	Content    uint64    `json:"content,omitempty"`    // see mirror.Digests
 	Verified   time.Time `json:"verified,omitzero"`    // when all content was last checked against the source's hashes
 	Damage     string    `json:"damage,omitempty"`     // the files that have failed a check since that pass, if known
 	Pending    string    `json:"pending,omitempty"`    // ID of a pass that may be partly applied

@@ -74,7 +74,6 @@ func (s *Store) Destroy(v Volume) error {
 	}
 	v.History, e.emptied = s.recordedHistory(v), v.WholeDisk
 	defer s.saveOrWarn()
-	defer s.guardDisk(v.Disk)
 	dir := v.DataDir()
 	empty, err := isEmpty(dir)
 	if errors.Is(err, fs.ErrNotExist) {

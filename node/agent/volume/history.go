@@ -24,7 +24,7 @@ func (s *Store) Histories() map[string]lineage.Record {
 	return all
 }
 
-// recordedHistory returns the zero Record for a volume of an earlier release that has not been verified yet.
+// recordedHistory returns the zero Record for a volume that has never been verified.
 func (s *Store) recordedHistory(v Volume) lineage.Record {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +60,6 @@ func (s *Store) loadHistory(v Volume) error {
 }
 
 func (s *Store) recordHistory(v Volume, h lineage.Record) {
-	s.guardVolume(v, h)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.records.Histories[v.name()] != h {

@@ -20,6 +20,15 @@ func wipedMountDisk(t *testing.T) (m *machine, s *Store, old, next Volume) {
 	return m, s, old, next
 }
 
+func TestTrashOfMountDiskSurvivesTheLossOfTheRecords(t *testing.T) {
+	m, _, _, _ := wipedMountDisk(t)
+	must(t, os.Remove(filepath.Join(m.cfg.WorkDir, RecordsFile)))
+	s := m.boot()
+	if entries, err := s.Trash.List(s.TrashDirs()...); err != nil || len(entries) != 1 {
+		t.Errorf("got the trash %v, %v, want the deleted volume", entries, err)
+	}
+}
+
 func TestMountDiskHidesTrashFromItsNextVolume(t *testing.T) {
 	m, s, old, next := wipedMountDisk(t)
 	wantOnlyOwnFile := func(v Volume) {

@@ -59,8 +59,7 @@ type Store struct {
 	volumes map[string]*entry // volumes by directory
 	disks   map[string]error  // the result of each disk's last check, by directory
 	records records
-	guarded map[string]bool // by Volume.name or disk; see downgrade.go
-	dirty   bool            // the records in memory have changed since RecordsFile was written
+	dirty   bool // the records in memory have changed since RecordsFile was written
 }
 
 // records is the content of RecordsFile.
@@ -83,8 +82,8 @@ type entry struct {
 	problem error      // the result of the last verification; guarded by Store.mu
 }
 
-// Open returns a Store with the records that earlier daemons saved. A volume that an earlier release created has no
-// record. It gets one when it is first verified.
+// Open returns a Store with the records that earlier daemons saved. A volume without a record gets one when it is first
+// verified, because its disk may be absent until then.
 func Open(cfg Config) (*Store, error) {
 	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
 	cfg.GroupDir = cmp.Or(cfg.GroupDir, filepath.Join(cfg.WorkDir, "group-volumes"))
@@ -99,7 +98,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{
-		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{}, guarded: saved.removeGuards(),
+		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{},
 		records: records{
 			Volumes: map[string]identity{}, Histories: map[string]lineage.Record{}, Disks: map[string]string{},
 			Groups: map[string]lineage.Record{}, Placeholders: map[string]bool{},
@@ -183,7 +182,6 @@ func (s *Store) save() error {
 		maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Groups),
 		maps.Clone(s.records.Disks), s.records.BinSuffix, maps.Clone(s.records.Placeholders),
 	}
-	snapshot.addGuards(s.guarded)
 	s.dirty = false
 	s.mu.Unlock()
 
@@ -227,7 +225,6 @@ func (s *Store) DropRecord(v Volume) {
 	defer s.mu.Unlock()
 	if e := s.volumes[v.Dir]; e != nil && e.Key == v.Key {
 		delete(s.volumes, v.Dir)
-		delete(s.guarded, v.name())
 		delete(s.records.Volumes, v.name())
 		delete(s.records.Histories, v.name())
 	}

@@ -122,8 +122,7 @@ func (s *Store) compare(v Volume) error {
 	return nil
 }
 
-// adopt creates the missing identity record for a volume that an earlier release created. The caller must have checked
-// the volume's disk.
+// adopt creates the missing identity record for a volume. The caller must have checked the volume's disk.
 func (s *Store) adopt(v Volume) error {
 	marked, err := s.checkUnclaimed(v)
 	if err != nil {
@@ -180,9 +179,6 @@ func (s *Store) checkUnclaimed(v Volume) (marked bool, err error) {
 // or if fstab lists it.
 func (s *Store) checkDisk(disk string) error {
 	err := s.compareDisk(disk)
-	if err == nil {
-		s.guardDisk(disk)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.disks[disk] = err

@@ -24,7 +24,7 @@ func Run(ctx context.Context, cfg config.Config) ([]byte, error) {
 	return runBinary(ctx, "/proc/self/exe", cfg)
 }
 
-// containersOnlyVariable limits doctor to the test containers. Earlier releases ignore it, but would reject a flag.
+// containersOnlyVariable limits doctor to the test containers. The binary may be another release's.
 const containersOnlyVariable = "_MUSTER_DOCTOR_CONTAINERS"
 
 // ChecksOnlyContainers reports whether RunTestContainers has started this process.
