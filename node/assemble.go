@@ -123,7 +123,6 @@ func (n *Node) assembleMaster() (err error) {
 		Cache: n.machine.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: n.log,
 		SnapshotSecret: func() (string, error) { return n.offsite.SecretName() },
 		Placement:      func(ctx context.Context, peer string) agentguard.Placement { return n.agentGuard.Placement(ctx, peer) },
-		Version:        n.version,
 	}); err != nil {
 		return err
 	}
@@ -157,7 +156,7 @@ func (n *Node) assembleAdministration() (err error) {
 	})
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
-		EnableEncryption: n.secrets.EnableEncryption, Caller: n.users.Caller, Log: n.log,
+		Caller: n.users.Caller, Log: n.log,
 		QuorumFormat: n.quorumFormat, RequiresGoogleDomain: n.hasDefault(versions.GoogleDomains),
 	})
 	n.admin = membership.New(membership.Config{

@@ -17,7 +17,7 @@ import (
 type Keys interface {
 	// RecordKey returns nil if there is no key, and an error if this node cannot obtain it.
 	RecordKey() (cipher.AEAD, error)
-	// EnsureRecordKey creates the key if necessary. It returns nil if the cluster does not encrypt records yet.
+	// EnsureRecordKey creates the key if necessary.
 	EnsureRecordKey(context.Context, Importance) (cipher.AEAD, error)
 }
 
@@ -118,12 +118,12 @@ func (tx *Tx[T]) Locked() error {
 }
 
 // NewSalt returns a random text to encrypt with a confidential value, so that a stored hash of both confirms no guess.
-// It returns "" if the cluster does not encrypt records, because a leader of an earlier release must get the same hash.
+// It returns "" if the table is not encrypted.
 func (tx *Tx[T]) NewSalt(ctx context.Context) (string, error) {
 	if !tx.isEncrypted() || tx.cipher.keys == nil {
 		return "", nil
 	}
-	if aead, err := tx.cipher.keys.EnsureRecordKey(ctx, tx.cipher.importance); aead == nil {
+	if _, err := tx.cipher.keys.EnsureRecordKey(ctx, tx.cipher.importance); err != nil {
 		return "", err
 	}
 	return rand.Text(), nil
@@ -143,8 +143,8 @@ func (c *recordCipher) stored(ctx context.Context, key string, whole []byte) ([]
 	switch aead, err := c.keys.EnsureRecordKey(ctx, c.importance); {
 	case err != nil && c.importance == Expendable:
 		return redacted, nil
-	case aead == nil:
-		return whole, err
+	case err != nil:
+		return nil, err
 	default:
 		return c.encrypt(aead, key, redacted, whole), nil
 	}
@@ -155,48 +155,41 @@ type unencryptedRecord struct {
 	redacted, whole []byte
 }
 
-func (e *encryption) findUnencrypted(t *Term) (found []unencryptedRecord, _ error) {
+// findUnencrypted skips the records that it cannot decode. Their owner reports them.
+func (e *encryption) findUnencrypted(t *Term) (found []unencryptedRecord) {
 	var values map[string][]byte
 	t.Read(func(s *registry.State) { values = s.Entries(e.store) })
 	for key, value := range values {
 		if bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 			continue
 		}
-		if redacted, err := e.redact(value); err != nil {
-			return nil, fmt.Errorf("decode %s record %q: %w", e.store, key, err)
-		} else if redacted != nil {
+		if redacted, err := e.redact(value); err == nil && redacted != nil {
 			found = append(found, unencryptedRecord{key, redacted, value})
 		}
 	}
-	return found, nil
+	return found
 }
 
 // HasUnencrypted reports whether an Essential value is stored in plain text.
-func (t *Term) HasUnencrypted() (bool, error) {
+func (t *Term) HasUnencrypted() bool {
 	for _, table := range t.terms.encrypted.byStore.Range {
-		if e := table.(*encryption); e.importance == Essential {
-			if found, err := e.findUnencrypted(t); err != nil || found != nil {
-				return found != nil, err
-			}
+		if e := table.(*encryption); e.importance == Essential && e.findUnencrypted(t) != nil {
+			return true
 		}
 	}
-	return false, nil
+	return false
 }
 
-// EncryptExisting encrypts the records that were stored in plain text, unless the cluster does not encrypt records yet.
-// It does not change what their tables read, and can be repeated after an interruption.
+// EncryptExisting encrypts the records that were stored in plain text. It does not change what their tables read, and
+// can be repeated after an interruption. The key is committed first, and without it the records stay as they are.
 func (t *Term) EncryptExisting(ctx context.Context) error {
 	t.terms.encrypted.writing.Lock()
 	defer t.terms.encrypted.writing.Unlock()
 	for _, table := range t.terms.encrypted.byStore.Range {
 		e := table.(*encryption)
-		found, err := e.findUnencrypted(t)
-		if err != nil {
-			return err
-		}
-		for batch := range slices.Chunk(found, migrationBatch) {
+		for batch := range slices.Chunk(e.findUnencrypted(t), migrationBatch) {
 			aead, err := t.terms.encrypted.keys.EnsureRecordKey(ctx, e.importance)
-			if aead == nil {
+			if err != nil {
 				return err
 			}
 			var entries []*registry.Entry

@@ -275,7 +275,7 @@ var kinds = map[Kind]struct {
 	NotSecured: {Info, "cluster", "security", "The cluster is not secured",
 		"see `muster cluster secure --dry-run`, and then run `muster cluster secure --yes`"},
 	NotEncrypted: {Info, "cluster", "security", "Stored passwords are not encrypted",
-		"once you no longer need to downgrade, run `muster secret key encrypt`"},
+		"the leader encrypts them once it has the key for secrets; if those are not locked, see the leader's log"},
 	KeyNotExported: {Info, "cluster", "secrets", "The key for secrets has not been exported",
 		"run `muster secret key export FILE`, and store the file apart from the snapshots"},
 	JoinTokenUnlimited: {Info, "cluster", "security", "A join token for voters never expires", ""},

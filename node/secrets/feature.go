@@ -10,7 +10,6 @@ import (
 	"muster/node/feature"
 	"muster/node/master/agentguard"
 	"muster/node/secrets/catalog"
-	"muster/node/versions"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"
@@ -18,8 +17,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// DirLabel is the label in which a node publishes whether it has a secret_dir: "yes" or "no". Earlier releases do not
-// publish it.
+// DirLabel is the label in which a node publishes whether it has a secret_dir: "yes" or "no".
 const DirLabel = "secret-dir"
 
 // Config holds the dependencies of a Feature.
@@ -38,8 +36,6 @@ type Config struct {
 	// Placement returns the work that leaders have placed on a node.
 	Placement func(ctx context.Context, peer string) agentguard.Placement
 	Log       *slog.Logger
-	// Version decides whether tables are encrypted by default.
-	Version versions.Cluster
 }
 
 // Quorum reports the voters and standbys. consensus.Quorum implements it.
@@ -63,7 +59,7 @@ func New(cfg Config) (*Feature, error) {
 	f := &Feature{node: cfg, Store: newStore(storeConfig{
 		Self: string(cfg.Mesh.ID()), NodeKey: nodeKey, Terms: cfg.Terms,
 		Members: meshMembers{cfg.Quorum, cfg.Client, cfg.Mesh.Directory()}, Consumers: cfg.Consumers, Log: cfg.Log,
-		SnapshotSecret: cfg.SnapshotSecret, Version: cfg.Version,
+		SnapshotSecret: cfg.SnapshotSecret,
 	})}
 	cfg.Terms.SetKeys(f.Store)
 	if cfg.Cache != nil {
@@ -88,7 +84,7 @@ func (f *Feature) Routes() []feature.Route {
 // Lead implements feature.Feature.
 func (f *Feature) Lead(t *feature.Term) {
 	t.Go(func(ctx context.Context) { f.followQuorum(ctx, f.node.Quorum.Changed) })
-	f.migrateRecords(t)
+	f.encryptPlainRecords(t)
 }
 
 // Gauges reports whether this node leads without the cluster key.

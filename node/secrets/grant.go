@@ -25,7 +25,7 @@ type Launch struct {
 	// BuiltIn means that the service or job scheduler launched the tasks. It has checked their scopes, and its references
 	// to the cluster name a version.
 	BuiltIn bool
-	// Secured makes each grant name its task or executor. Earlier releases cannot verify such grants.
+	// Secured makes each grant name its task or executor.
 	Secured bool
 
 	holder agentguard.Work

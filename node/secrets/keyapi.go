@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"time"
 
 	"muster/node/feature"
 	"muster/node/secrets/catalog"
@@ -28,7 +27,6 @@ func (s *Store) keyRoutes() []feature.Route {
 		{Pattern: "POST " + catalog.KeyPath + "/export", Handle: feature.JSON(s.serveExport)},
 		{Pattern: "POST " + catalog.KeyPath + "/import", Handle: feature.JSONBody(s.serveImport)},
 		{Pattern: "POST " + catalog.KeyPath + "/rotate", Handle: feature.JSONBody(s.serveRotate)},
-		{Pattern: "POST " + catalog.KeyPath + "/encrypt", Handle: feature.JSON(s.serveEncrypt), Timeout: time.Minute},
 		{
 			Pattern: "POST " + unwrapPath, Handle: feature.JSON(s.serveUnwrap), At: feature.OnReceiver,
 			Audience: feature.Members, Forwarders: feature.OnlyLeader, MaxBody: maxWrappedKey,

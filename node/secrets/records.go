@@ -4,13 +4,11 @@ import (
 	"context"
 	"crypto/cipher"
 	"errors"
-	"net/http"
 	"slices"
 	"time"
 
 	"muster/isolate/lib/backoff"
 	"muster/node/feature"
-	"muster/node/versions"
 	"muster/offers/registry"
 )
 
@@ -18,7 +16,7 @@ const (
 	// recordsID is the version ID under which the key of the encrypted tables is stored, so that rotations include it.
 	recordsID = "records"
 	// expendableKey is an entry that exists while the cluster key has never been exported, and has encrypted only
-	// leader.Expendable values. A leader that lacks such a key replaces it, so a restore needs no key file.
+	// feature.Expendable values. A leader that lacks such a key replaces it, so a restore needs no key file.
 	expendableKey = "expendable"
 	// exportedKey is an entry with the fingerprint of the cluster key that was last exported or imported.
 	exportedKey = "exported"
@@ -36,23 +34,9 @@ func (s *Store) RecordKey() (cipher.AEAD, error) {
 	}
 }
 
-// encryptsRecords is false in an upgraded cluster until EnableEncryption, because its restores may have needed no key.
-func (s *Store) encryptsRecords() bool {
-	return s.cfg.Version.Has(versions.EncryptedRecords) || s.entry(versionKeys+recordsID) != nil
-}
-
-// EnableEncryption encrypts the existing and all future records.
-func (s *Store) EnableEncryption(ctx context.Context) error {
-	if _, err := s.ensureRecordKey(ctx, feature.Expendable); err != nil {
-		return err
-	}
-	return s.cfg.Terms.Current().EncryptExisting(ctx)
-}
-
-// KeyNeedsExport reports whether a restore would need a key that has never been exported. Earlier releases did not
-// record exports, so it is false in their clusters until EnableEncryption.
+// KeyNeedsExport reports whether a restore would need a key that has never been exported.
 func (s *Store) KeyNeedsExport() (needed bool) {
-	if k, err := s.clusterKey(); err == nil && s.encryptsRecords() && string(s.entry(exportedKey)) != k.fingerprint() {
+	if k, err := s.clusterKey(); err == nil && string(s.entry(exportedKey)) != k.fingerprint() {
 		s.cfg.Terms.Read(func(state *registry.State) { needed = InUse(state) })
 	}
 	return needed
@@ -60,17 +44,6 @@ func (s *Store) KeyNeedsExport() (needed bool) {
 
 // EnsureRecordKey implements feature.Keys.
 func (s *Store) EnsureRecordKey(ctx context.Context, importance feature.Importance) (cipher.AEAD, error) {
-	if !s.encryptsRecords() {
-		return nil, nil
-	}
-	aead, err := s.ensureRecordKey(ctx, importance)
-	if errors.Is(err, registry.ErrTooNew) { // a voter of an earlier release has joined, and must be able to lead
-		return nil, nil
-	}
-	return aead, err
-}
-
-func (s *Store) ensureRecordKey(ctx context.Context, importance feature.Importance) (cipher.AEAD, error) {
 	aead, err := s.RecordKey()
 	if err != nil || aead != nil && (importance == feature.Expendable || s.entry(expendableKey) == nil) {
 		return aead, err
@@ -100,8 +73,9 @@ func (s *Store) ensureRecordKey(ctx context.Context, importance feature.Importan
 	return aead, nil
 }
 
-// migrateRecords encrypts the records that an earlier leader has left in plain text.
-func (s *Store) migrateRecords(t *feature.Term) {
+// encryptPlainRecords encrypts the records that a leader of 0.7.0 or before has left in plain text. Package migrate
+// cannot do so, because it lacks the key.
+func (s *Store) encryptPlainRecords(t *feature.Term) {
 	t.Go(func(ctx context.Context) {
 		for retries := (backoff.Backoff{Min: keyRetry, Max: time.Minute}); ctx.Err() == nil; {
 			err := t.EncryptExisting(ctx)
@@ -112,10 +86,6 @@ func (s *Store) migrateRecords(t *feature.Term) {
 			backoff.Sleep(ctx, retries.Next())
 		}
 	})
-}
-
-func (s *Store) serveEncrypt(r *http.Request) (any, error) {
-	return struct{}{}, s.EnableEncryption(r.Context())
 }
 
 // ChangesKeyring reports whether an operation may have unlocked the encrypted tables.

@@ -3,8 +3,10 @@ package secrets
 import (
 	"bytes"
 	"errors"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
@@ -16,10 +18,10 @@ type login struct{ User, Password string }
 // logins is a cluster with one encrypted table.
 type logins struct {
 	*cluster
-	store    *Store
-	table    *feature.Table[login]
-	oldVoter bool
-	endTerm  func()
+	store   *Store
+	table   *feature.Table[login]
+	endTerm func()
+	rejects func(*registry.Op) bool // may be nil
 }
 
 func withLogins(t *testing.T, importance feature.Importance, test func(*logins)) {
@@ -27,8 +29,8 @@ func withLogins(t *testing.T, importance feature.Importance, test func(*logins))
 		log := featuretest.NewLog()
 		l := &logins{cluster: &cluster{t: t, state: log.State, terms: featuretest.Terms(log)}, endTerm: func() {}}
 		log.Before = func(op *registry.Op) error {
-			if op.GetUpdateFormat5Entries() != nil && l.oldVoter {
-				return registry.ErrTooNew
+			if l.rejects != nil && l.rejects(op) {
+				return syscall.ENOSPC
 			}
 			return nil
 		}
@@ -45,7 +47,7 @@ func (l *logins) lead(peer string) {
 	l.terms.SetKeys(l.store)
 	var term *feature.Term
 	term, l.endTerm = l.terms.Begin(l.t.Context(), 1)
-	l.store.migrateRecords(term)
+	l.store.encryptPlainRecords(term)
 	synctest.Wait()
 }
 
@@ -63,29 +65,85 @@ func (l *logins) expect(password string, inPlainText bool) {
 	}
 }
 
-func TestUpgradedClusterEncryptsOnlyOnRequest(t *testing.T) {
+// putPlain stores a record without encrypting it.
+func (l *logins) putPlain(key, value string) {
+	entry := &registry.Entry{Store: new("logins"), Key: &key, Value: []byte(value)}
+	l.check(l.terms.Current().Commit(l.t.Context(), registry.UpdateEntriesOp(entry)))
+}
+
+const plainLogin = `{"User":"ann","Password":"hunter2","Unknown":1}`
+
+func TestNewLeaderEncryptsPlainRecords(t *testing.T) {
 	withLogins(t, feature.Essential, func(l *logins) {
-		l.check(l.put("hunter2"))
-		l.lead("a")
-		l.expect("hunter2", true)
-		if found, err := l.terms.Current().HasUnencrypted(); !found || l.store.encryptsRecords() {
-			l.t.Fatalf("the record is not reported, or the format was raised: %v", err)
+		l.putPlain("k", plainLogin)
+		l.putPlain("damaged", "{")
+		if !l.terms.Current().HasUnencrypted() || l.store.KeyNeedsExport() {
+			l.t.Fatal("want a plain record to be reported, and no key to export")
 		}
-		l.check(l.terms.Current().Commit(l.t.Context(), registry.UpdateEntriesOp()))
-		l.check(l.put("hunter3"))
-		l.expect("hunter3", true)
-		l.check(l.store.EnableEncryption(l.t.Context()))
-		l.expect("hunter3", false)
+
 		l.lead("a")
-		l.check(l.put("hunter4"))
-		l.expect("hunter4", false)
+		l.check(l.table.Update(l.t.Context(), func(tx *feature.Tx[login]) error {
+			if got := tx.Encoded(); string(got["k"]) != plainLogin || string(got["damaged"]) != "{" {
+				l.t.Errorf("the records have changed: %q", got)
+			}
+			tx.Delete("damaged")
+			return nil
+		}))
+		l.expect("hunter2", false)
+		if l.terms.Current().HasUnencrypted() || !l.store.KeyNeedsExport() {
+			l.t.Error("want no plain record, and a key to export")
+		}
+	})
+}
+
+func TestPlainRecordsStayUntilTheKeyIsUnlocked(t *testing.T) {
+	for _, importance := range []feature.Importance{feature.Essential, feature.Expendable} {
+		withLogins(t, importance, func(l *logins) {
+			exported, err := l.store.ExportKey(l.t.Context())
+			l.check(err)
+			l.putPlain("k", plainLogin)
+			l.lead("restored")
+			l.expect("hunter2", true)
+
+			l.check(l.store.ImportKey(l.t.Context(), exported))
+			time.Sleep(time.Minute)
+			l.expect("hunter2", false)
+		})
+	}
+}
+
+func TestPlainRecordsSurviveFailedCommits(t *testing.T) {
+	for _, store := range []string{StoreName, "logins"} {
+		withLogins(t, feature.Essential, func(l *logins) {
+			l.putPlain("k", plainLogin)
+			l.rejects = func(op *registry.Op) bool { return op.UpdatedEntries()[0].GetStore() == store }
+			l.lead("a")
+			l.expect("hunter2", true)
+
+			l.rejects = nil
+			time.Sleep(time.Minute)
+			l.expect("hunter2", false)
+		})
+	}
+}
+
+func TestFirstPasswordOfAnExpendableKeyMakesItEssential(t *testing.T) {
+	withLogins(t, feature.Essential, func(l *logins) {
+		_, err := l.store.EnsureRecordKey(l.t.Context(), feature.Expendable)
+		l.check(err)
+		l.putPlain("k", plainLogin)
+		l.lead("a")
+		l.lead("restored")
+		if err := l.store.updateKeyring(l.t.Context()); !errors.Is(err, ErrLocked) {
+			l.t.Errorf("got %v, want the key not to be replaced", err)
+		}
 	})
 }
 
 func TestRecordsSurviveRotationAndRestore(t *testing.T) {
 	withLogins(t, feature.Essential, func(l *logins) {
 		ctx := l.t.Context()
-		l.store.cfg.Version.Created, l.quorum = 1, []string{"standby"}
+		l.quorum = []string{"standby"}
 		l.check(l.put("hunter2"))
 		l.set(l.store, "/s", "collects garbage")
 		l.check(l.store.RotateKey(ctx, false))
@@ -124,7 +182,6 @@ func TestOnlyAnExpendableKeyIsReplacedWhenMissing(t *testing.T) {
 		"record": func(l *logins) { _, err := l.store.EnsureRecordKey(l.t.Context(), feature.Essential); l.check(err) },
 	} {
 		withLogins(t, feature.Expendable, func(l *logins) {
-			l.store.cfg.Version.Created = 1
 			l.check(l.put("hunter2"))
 			do(l)
 			l.lead("restored")
@@ -149,9 +206,10 @@ func TestKeyNeedsExportAfterFirstUseAndRotation(t *testing.T) {
 			}
 		}
 		ctx := l.t.Context()
-		after(l.store.EnableEncryption(ctx), false)
+		_, err := l.store.EnsureRecordKey(ctx, feature.Expendable)
+		after(err, false)
 		after(l.put("hunter2"), true)
-		_, err := l.store.ExportKey(ctx)
+		_, err = l.store.ExportKey(ctx)
 		after(err, false)
 		after(l.store.RotateKey(ctx, false), true)
 	})

@@ -14,7 +14,6 @@ import (
 
 	"muster/node/feature"
 	"muster/node/secrets/catalog"
-	"muster/node/versions"
 	"muster/offers/registry"
 )
 
@@ -49,7 +48,6 @@ type storeConfig struct {
 	Log       *slog.Logger
 
 	SnapshotSecret func() (string, error) // see Config
-	Version        versions.Cluster
 }
 
 // members gives access to the nodes that hold the cluster key.

@@ -116,9 +116,8 @@ func (f *Feature) listMembers() (members []member) {
 }
 
 // Observe adds the facts about the cluster's security to a snapshot. It runs on the leader.
-func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
-	unencrypted, err := f.Terms.Current().HasUnencrypted()
-	found := problems.Security{Anonymous: !f.Users.RequiresCredentials(), Unencrypted: unencrypted}
+func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) (err error) {
+	found := problems.Security{Anonymous: !f.Users.RequiresCredentials(), Unencrypted: f.Terms.Current().HasUnencrypted()}
 	found.KeyNotExported = f.KeyNeedsExport()
 	f.Terms.Read(func(s *registry.State) {
 		found.NotSecured = !s.Secured()
@@ -131,7 +130,7 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 	found.LoopbackOnly = !slices.ContainsFunc(f.Directory.SharedNodes(), func(d directory.Node) bool {
 		return !address.Machine(d).IsLoopback()
 	})
-	if found.NotSecured && err == nil {
+	if found.NotSecured {
 		found.NoAdmin, err = f.Users.Store().NeedsAdmin("")
 	}
 	var risks []apitypes.SecurityRisk

@@ -116,11 +116,6 @@ func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	if p.ClientSecret != "" {
-		if err := f.cfg.EnableEncryption(r.Context()); err != nil {
-			return nil, err
-		}
-	}
 	err = f.update(r, func(tx *feature.Tx[Provider]) (err error) {
 		if p, err = f.patched(p.Name, caller.Name, patch); err != nil { // it may have changed during the discovery
 			return err

@@ -35,8 +35,7 @@ type Config struct {
 	Audit     func(audit.Record)
 	Log       *slog.Logger
 
-	EnableEncryption func(context.Context) error // an upgraded cluster does not encrypt records by default
-	QuorumFormat     func() gate.Format          // the newest format that the cluster may store
+	QuorumFormat func() gate.Format // the newest format that the cluster may store
 
 	RequiresGoogleDomain func() bool // the cluster has the default versions.GoogleDomains
 }

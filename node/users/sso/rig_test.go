@@ -3,7 +3,6 @@ package sso
 import (
 	"bytes"
 	"context"
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/tls"
 	"encoding/json"
@@ -37,24 +36,17 @@ type openPolicy struct{}
 func (openPolicy) InFile(string) bool                     { return false }
 func (openPolicy) CheckFirst(context.Context, bool) error { return nil }
 
-// upgradedKeys encrypts only once it is enabled, like an upgraded cluster.
-type upgradedKeys struct {
-	enabled bool
-	locked  error
-}
+// lockableKeys has a key unless locked is set.
+type lockableKeys struct{ locked error }
 
-func (k *upgradedKeys) RecordKey() (cipher.AEAD, error) {
-	if !k.enabled || k.locked != nil {
+func (k *lockableKeys) RecordKey() (cipher.AEAD, error) {
+	if k.locked != nil {
 		return nil, k.locked
 	}
-	block, err := aes.NewCipher(make([]byte, 32))
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCMWithRandomNonce(block)
+	return featuretest.Key(1).RecordKey()
 }
 
-func (k *upgradedKeys) EnsureRecordKey(context.Context, feature.Importance) (cipher.AEAD, error) {
+func (k *lockableKeys) EnsureRecordKey(context.Context, feature.Importance) (cipher.AEAD, error) {
 	return k.RecordKey()
 }
 
@@ -62,7 +54,7 @@ func (k *upgradedKeys) EnsureRecordKey(context.Context, feature.Importance) (cip
 type rig struct {
 	*testing.T
 	feature *Feature
-	keys    upgradedKeys
+	keys    lockableKeys
 	log     *featuretest.Log
 	now     time.Time
 	caller  string
@@ -92,10 +84,9 @@ func newLeader(t *testing.T) *rig {
 	terms.SetKeys(&r.keys)
 	r.feature = New(Config{
 		Terms: terms, Users: users.NewStore(terms, openPolicy{}), Log: slog.New(slog.DiscardHandler),
-		EnableEncryption: func(context.Context) error { r.keys.enabled = true; return nil },
-		Caller:           func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
-		QuorumFormat:     func() gate.Format { return r.format },
-		Audit:            func(record audit.Record) { r.records = append(r.records, record) },
+		Caller:       func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
+		QuorumFormat: func() gate.Format { return r.format },
+		Audit:        func(record audit.Record) { r.records = append(r.records, record) },
 
 		RequiresGoogleDomain: func() bool { return r.requiresGoogleDomain },
 	})
