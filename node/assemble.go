@@ -157,7 +157,6 @@ func (n *Node) assembleAdministration() (err error) {
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
 		Caller: n.users.Caller, Log: n.log,
-		QuorumFormat: n.quorumFormat, RequiresGoogleDomain: n.hasDefault(versions.GoogleDomains),
 	})
 	n.admin = membership.New(membership.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,

@@ -60,7 +60,7 @@ type SignIn struct {
 	acl.Grant
 	Origin Origin
 	TTL    time.Duration
-	// Keep lists the rules under which the person's earlier tokens must stay valid. It needs format 6.
+	// Keep lists the rules under which the person's earlier tokens must stay valid.
 	Keep []string
 }
 

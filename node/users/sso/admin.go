@@ -161,12 +161,8 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		return nil, err
 	}
 	rule.SetBy = caller.Name
-	saved, requiresDomain := SavedRule{Rule: rule}, f.cfg.RequiresGoogleDomain()
+	saved := SavedRule{Rule: rule}
 	_, err = f.changeRule(r, func(p Provider, name string) error {
-		if requiresDomain && rule.admitsPersonalAccounts(p.Settings) && !rule.isEquivalent(p.Rules[name]) {
-			return invalid("claims: the rule would admit personal Google accounts, which can keep a company's email " +
-				"address: add --claim hd=DOMAIN, or name one account with --claim sub=ID")
-		}
 		if p.Rules[name] = rule; len(p.Rules) > maxRules {
 			return invalid("provider %s already has the maximum of %d rules", p.Name, maxRules)
 		}

@@ -12,7 +12,6 @@ import (
 	"muster/node/feature"
 	"muster/node/users"
 	"muster/node/users/audit"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -34,10 +33,6 @@ type Config struct {
 	Caller    func(*http.Request) (users.Caller, error)
 	Audit     func(audit.Record)
 	Log       *slog.Logger
-
-	QuorumFormat func() gate.Format // the newest format that the cluster may store
-
-	RequiresGoogleDomain func() bool // the cluster has the default versions.GoogleDomains
 }
 
 // Feature is the feature.Feature for single sign-on.
@@ -105,7 +100,10 @@ func (f *Feature) Routes() []feature.Route {
 }
 
 // Lead implements feature.Feature.
-func (f *Feature) Lead(t *feature.Term) { t.Go(f.expireLoop) }
+func (f *Feature) Lead(t *feature.Term) {
+	t.Go(f.expireLoop)
+	t.Go(f.restrictGoogleRules)
+}
 
 // Gauges implements feature.Feature.
 func (*Feature) Gauges(func(string, float64)) {}

@@ -20,7 +20,7 @@ type Choice struct {
 	Name     string `json:"name"`
 	Audience string `json:"audience,omitempty"` // set only for CI
 
-	AcceptsGroup bool `json:"acceptsGroup"` // a leader of 0.5.0 rejects requests with the fields group and offerGroups
+	AcceptsGroup bool `json:"acceptsGroup"` // always true; the CLI of 0.7.0 offers no groups without it
 }
 
 // BeginRequest is the body of users.LoginBeginPath.

@@ -26,7 +26,6 @@ import (
 	"muster/node/users/audit"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 type object = map[string]any
@@ -58,10 +57,8 @@ type rig struct {
 	log     *featuretest.Log
 	now     time.Time
 	caller  string
-	format  gate.Format
 	records []audit.Record
-
-	requiresGoogleDomain bool
+	endTerm func()
 
 	mu       sync.Mutex // held while idp serves a request
 	idp      *mockoidc.MockOIDC
@@ -79,23 +76,26 @@ func must(t *testing.T, err error) {
 
 // newLeader returns a rig without providers.
 func newLeader(t *testing.T) *rig {
-	r := &rig{T: t, log: featuretest.NewLog(), now: time.Now(), caller: "ann", format: gate.V6}
+	r := &rig{T: t, log: featuretest.NewLog(), now: time.Now(), caller: "ann"}
 	terms := featuretest.Terms(r.log)
 	terms.SetKeys(&r.keys)
 	r.feature = New(Config{
 		Terms: terms, Users: users.NewStore(terms, openPolicy{}), Log: slog.New(slog.DiscardHandler),
-		Caller:       func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
-		QuorumFormat: func() gate.Format { return r.format },
-		Audit:        func(record audit.Record) { r.records = append(r.records, record) },
-
-		RequiresGoogleDomain: func() bool { return r.requiresGoogleDomain },
+		Caller: func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
+		Audit:  func(record audit.Record) { r.records = append(r.records, record) },
 	})
 	r.feature.now = func() time.Time { return r.now }
-	_, end := terms.Begin(t.Context(), 1, r.feature)
-	t.Cleanup(end)
+	r.endTerm = func() {}
+	r.elect()
+	t.Cleanup(func() { r.endTerm() })
 	_, err := r.feature.cfg.Users.Add(t.Context(), users.AddRequest{Name: "ann", Grant: acl.Grant{Role: acl.Admin}})
 	must(t, err)
 	return r
+}
+
+func (r *rig) elect() {
+	r.endTerm()
+	_, r.endTerm = r.feature.cfg.Terms.Begin(r.Context(), 1, r.feature)
 }
 
 func newRig(t *testing.T) *rig {

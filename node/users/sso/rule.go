@@ -51,8 +51,6 @@ var (
 	}
 )
 
-const googleIssuer = "https://accounts.google.com"
-
 func (r Rule) validate(s Settings) error {
 	var selective bool
 	for name, pattern := range r.Claims {
@@ -67,6 +65,9 @@ func (r Rule) validate(s Settings) error {
 	case s.CI && slices.Contains(sharedIssuers, s.Issuer) && !r.namesOwner():
 		return invalid("claims: the rule would admit other people's pipelines: add a condition on one of %s, "+
 			"with a * only after a /", strings.Join(ownerClaims, ", "))
+	case r.admitsPersonalAccounts(s):
+		return invalid("claims: the rule would admit personal Google accounts, which can keep a company's email " +
+			"address: add --claim hd=DOMAIN, or name one account with --claim sub=ID")
 	}
 	return users.CheckGrant(r.Grant)
 }
@@ -80,13 +81,6 @@ func (r Rule) namesOwner() bool {
 	})
 }
 
-// admitsPersonalAccounts reports whether a rule for Google names neither a company's domain nor a single account.
-func (r Rule) admitsPersonalAccounts(s Settings) bool {
-	isExact := func(name string) bool { return r.Claims[name] != "" && !strings.Contains(r.Claims[name], "*") }
-	oneAccount := isExact("sub") || isExact("email") && strings.HasSuffix(r.Claims["email"], "@gmail.com")
-	return s.Issuer == googleIssuer && !s.CI && r.Claims["hd"] == "" && !oneAccount
-}
-
 // isEquivalent reports whether two rules give the same grant to the same logins.
 func (r Rule) isEquivalent(other Rule) bool {
 	return r.Grant == other.Grant && maps.Equal(r.Claims, other.Claims)
@@ -94,11 +88,7 @@ func (r Rule) isEquivalent(other Rule) bool {
 
 // Warning describes how a valid rule may admit more than its author intends, or returns "".
 func (r Rule) Warning(s Settings) string {
-	switch {
-	case r.admitsPersonalAccounts(s):
-		return "it admits personal Google accounts, which can keep a company's email address after their owners have " +
-			"left: add --claim hd=DOMAIN"
-	case s.CI && !r.namesOwner():
+	if s.CI && !r.namesOwner() {
 		return "it may admit any pipeline of this issuer: add a condition on the repository, its owner or sub"
 	}
 	return ""

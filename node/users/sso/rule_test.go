@@ -27,10 +27,10 @@ func TestBroadRulesAreRejectedOrGetAWarning(t *testing.T) {
 		{private, "workspaceUuid={1}", ""},
 		{private, "sub={1}:*", ""},
 		{private, "branchName=main", "warning: it may admit any pipeline"},
-		{google, "email=*@example.com", "warning: it admits personal Google accounts"},
-		{google, "email=ann@example.com", "warning: it admits personal Google accounts"},
-		{google, "email=*@gmail.com", "warning: it admits personal Google accounts"},
-		{google, "email=*@example.com sub=*", "warning: it admits personal Google accounts"},
+		{google, "email=*@example.com", "would admit personal Google accounts"},
+		{google, "email=ann@example.com", "would admit personal Google accounts"},
+		{google, "email=*@gmail.com", "would admit personal Google accounts"},
+		{google, "email=*@example.com sub=*", "would admit personal Google accounts"},
 		{google, "email=ann@gmail.com", ""},
 		{google, "sub=1", ""},
 		{google, "hd=example.com", ""},
@@ -46,22 +46,6 @@ func TestBroadRulesAreRejectedOrGetAWarning(t *testing.T) {
 			t.Errorf("%s at %s: got %q, want %q", c.conditions, c.Issuer, got, c.want)
 		}
 	}
-}
-
-func TestCurrentDefaultsRejectOnlyNewGoogleRulesWithoutADomain(t *testing.T) {
-	r, broad := newLeader(t), rule(acl.Viewer, "email=*@example.com")
-	must(t, r.feature.providers.Update(t.Context(), func(tx *feature.Tx[Provider]) error {
-		tx.Put("g", Provider{Name: "g", Settings: Settings{Issuer: googleIssuer}, Rules: map[string]Rule{}})
-		return nil
-	}))
-	if got := string(r.call("PUT /sso/g/rules/old", broad, "")); !strings.Contains(got, "hd=DOMAIN") {
-		t.Errorf("got %s, want a warning", got)
-	}
-	r.requiresGoogleDomain = true
-	r.call("PUT /sso/g/rules/old", broad, "") // a script repeats it
-	r.call("PUT /sso/g/rules/new", broad, "hd=DOMAIN")
-	r.call("PUT /sso/g/rules/old", rule(acl.Admin, "email=*@example.com"), "hd=DOMAIN")
-	r.call("PUT /sso/g/rules/new", rule(acl.Viewer, "email=*@example.com hd=example.com"), "")
 }
 
 func TestDenialShowsTheTestedValuesSafely(t *testing.T) {

@@ -11,8 +11,6 @@ import (
 	"muster/node/feature"
 	"muster/node/users"
 	"muster/node/users/audit"
-	"muster/offers/acl"
-	"muster/offers/registry/gate"
 )
 
 // verifiedLogin is a login whose ID token is valid.
@@ -42,23 +40,16 @@ func (f *Feature) signIn(r *http.Request, verified Provider, l verifiedLogin) (o
 	if p.Issuer != verified.Issuer || p.ClientID != verified.ClientID || p.CI != verified.CI {
 		return out, denied("provider %s was changed during the login: start again", p.Name)
 	}
+	p.requireHostedDomain() // restrictGoogleRules may not have finished
 	earlier, err := f.cfg.Users.UsersOfAccount(p.Name, l.claims.value("sub"))
 	if err != nil {
 		return out, err
 	}
 	s, denial := p.mapClaims(l.claims, l.group)
-	keep := slices.DeleteFunc(p.RuleNames(), func(name string) bool { return !l.mayMatch(p.Rules[name]) })
-	severalUsers := f.cfg.QuorumFormat() >= gate.V6
-	if severalUsers {
-		s.Keep = keep
-	}
+	s.Keep = slices.DeleteFunc(p.RuleNames(), func(name string) bool { return !l.mayMatch(p.Rules[name]) })
 	if l.userInfoErr != nil {
 		// The ID token may be enough to log in, but a claim that it lacks is no reason to deny or revoke anything.
-		atRisk := func(u users.User) bool {
-			rule := p.Rules[u.Origin.Rule]
-			return l.isUndecided(rule) && (u.Role != "" || rule.Role == acl.Admin) // join tokens outlast a login
-		}
-		if denial != nil || !severalUsers && slices.ContainsFunc(earlier, atRisk) {
+		if denial != nil {
 			return out, l.userInfoErr
 		}
 		f.cfg.Log.Warn("single sign-on continues with only the claims of the ID token", "err", l.userInfoErr)
@@ -71,7 +62,7 @@ func (f *Feature) signIn(r *http.Request, verified Provider, l verifiedLogin) (o
 		out.IssuedToken, denial = f.issue(r, s, l.claims.value("sub"))
 	}
 	for _, u := range earlier {
-		if slices.Contains(keep, u.Origin.Rule) {
+		if slices.Contains(s.Keep, u.Origin.Rule) {
 			continue
 		}
 		if err := f.revoke(r, u); err != nil {

@@ -13,7 +13,6 @@ import (
 	"muster/node/users"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const annAs = "corp+ann@example.com "
@@ -67,9 +66,6 @@ func TestFailedUserInfoNeitherGrantsNorRevokes(t *testing.T) {
 		admin := r.login(nil, "")
 		r.userInfo = response
 		r.login(object{"email": omitted{}}, reason) // no rule matches the ID token
-		r.format = gate.V5
-		r.login(nil, reason) // only the rule for viewers does, and would replace the admin
-		r.format = gate.V6
 		r.wantUser(r.login(nil, ""), annUnder("all")+"viewer")
 		r.wantUser(admin, annAs+"admin")
 		r.wantUser(r.login(object{"sub": "2", "email": "bob@example.com"}, ""), "corp+bob@example.com viewer")
@@ -102,9 +98,8 @@ func TestDeniedLoginRevokesOnlyItsAccountsTokens(t *testing.T) {
 }
 
 // newTeamsRig returns a rig with rules for the deployers of /bank, /mail and /shop.
-func newTeamsRig(t *testing.T, format gate.Format) *rig {
+func newTeamsRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.format = format
 	for _, name := range []string{"bank", "mail", "shop"} {
 		team := rule(acl.Deployer, "groups="+name)
 		team.Group = "/" + name
@@ -123,7 +118,7 @@ func (r *rig) loginTo(group string, changes object, reason string) []byte {
 }
 
 func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
-	r, both := newTeamsRig(t, gate.V5), inGroups("shop", "bank")
+	r, both := newTeamsRig(t), inGroups("shop", "bank")
 	login := func(changes object, group string, offer bool, reason string) []byte {
 		request := r.authorize(changes)
 		request.Group, request.OfferGroups = group, offer
@@ -134,7 +129,8 @@ func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
 		var got Result
 		must(t, json.Unmarshal(response, &got))
 		list, err := r.feature.cfg.Users.UsersOfAccount("corp", "1")
-		if (got.Token != "") != hasToken || len(list) != 1 || list[0].Group != group ||
+		isIssued := func(u users.User) bool { return u.Name == got.User && u.Group == group }
+		if slices.ContainsFunc(list, isIssued) != hasToken || (got.Token != "") != hasToken ||
 			!slices.Equal(got.Groups, groups) {
 			t.Errorf("got %s and %+v (%v), want group %q and the choice %q", response, list, err, group, groups)
 		}
@@ -144,9 +140,9 @@ func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
 	want(bank, true, "/bank", "/bank", "/shop")
 	shop := login(both, "/shop", true, "")
 	want(shop, true, "/shop")
-	r.wantUser(bank, "")
+	r.wantUser(bank, annUnder("bank")+"deployer")
 
-	want(login(both, "", true, ""), false, "/shop", "/bank", "/shop")
+	want(login(both, "", true, ""), false, "", "/bank", "/shop")
 	login(both, "/mail", false, "one of [/bank /shop]")
 	r.wantUser(shop, annAs+"deployer")
 	login(inGroups("bank"), "/shop", false, "one of [/bank]")
@@ -162,7 +158,7 @@ func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
 }
 
 func TestLoginRevokesOnlyTheGroupsThatNoLongerMatch(t *testing.T) {
-	r, three := newTeamsRig(t, gate.V6), inGroups("shop", "bank", "mail")
+	r, three := newTeamsRig(t), inGroups("shop", "bank", "mail")
 	shop, bank, mail := r.loginTo("/shop", three, ""), r.loginTo("/bank", three, ""), r.loginTo("/mail", three, "")
 	r.wantUser(shop, annAs+"deployer")
 	r.wantUser(bank, annUnder("bank")+"deployer")
@@ -190,7 +186,7 @@ func TestLoginRevokesOnlyTheGroupsThatNoLongerMatch(t *testing.T) {
 }
 
 func TestRateLimitedLoginStillRevokes(t *testing.T) {
-	r, both := newTeamsRig(t, gate.V6), inGroups("shop", "bank")
+	r, both := newTeamsRig(t), inGroups("shop", "bank")
 	r.feature.byUser = feature.MemberLimit{Interval: time.Hour, Burst: 1}
 	shop := r.loginTo("/shop", both, "")
 	r.loginTo("/bank", both, "too often")
@@ -200,38 +196,32 @@ func TestRateLimitedLoginStillRevokes(t *testing.T) {
 }
 
 func TestJoinTokensLastAsLongAsTheAdminsRuleMayMatch(t *testing.T) {
-	for _, format := range []gate.Format{gate.V5, gate.V6} {
-		r := newTeamsRig(t, format)
-		store, both := r.feature.cfg.Users, inGroups("ops", "shop")
-		r.call("PUT /sso/corp/rules/sre", rule(acl.Admin, "groups=sre"), "")
-		var admin Result
-		must(t, json.Unmarshal(r.login(inGroups("sre"), ""), &admin))
-		token := &registry.Token{Id: new(registry.TokenID([]byte{1})), SecretHash: []byte{1}, Role: new("any")}
-		add := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: token}}}
-		must(t, store.Issue(t.Context(), users.Caller{Name: admin.User}, users.IssueRequest{
-			Kind: users.JoinToken, ID: token.GetId(), Create: func(float64) error { return r.log.State.Apply(add) },
-		}))
-		wantTokens := func(after string, want int) {
-			t.Helper()
-			if got := len(r.log.State.Tokens()); got != want {
-				t.Errorf("format %d, after %s: got %d join tokens, want %d", format, after, got, want)
-			}
+	r := newTeamsRig(t)
+	store, both := r.feature.cfg.Users, inGroups("ops", "shop")
+	r.call("PUT /sso/corp/rules/sre", rule(acl.Admin, "groups=sre"), "")
+	var admin Result
+	must(t, json.Unmarshal(r.login(inGroups("sre"), ""), &admin))
+	token := &registry.Token{Id: new(registry.TokenID([]byte{1})), SecretHash: []byte{1}, Role: new("any")}
+	add := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: token}}}
+	must(t, store.Issue(t.Context(), users.Caller{Name: admin.User}, users.IssueRequest{
+		Kind: users.JoinToken, ID: token.GetId(), Create: func(float64) error { return r.log.State.Apply(add) },
+	}))
+	wantTokens := func(after string, want int) {
+		t.Helper()
+		if got := len(r.log.State.Tokens()); got != want {
+			t.Errorf("after %s: got %d join tokens, want %d", after, got, want)
 		}
-		must(t, json.Unmarshal(r.login(both, ""), &admin))
-		wantTokens("a move to another rule for admins", 1)
-		must(t, store.RevokeToken(t.Context(), admin.User, admin.ID))
-		_, err := store.ExpireExternal(t.Context())
-		must(t, err)
-
-		r.userInfo = http.StatusServiceUnavailable
-		if format == gate.V5 {
-			r.login(nil, "status 503")
-		} else {
-			r.wantUser(r.login(nil, ""), annUnder("all")+"viewer")
-			r.loginTo("/shop", both, "")
-		}
-		wantTokens("a failure of UserInfo", 1)
-		r.login(inGroups("shop"), "")
-		wantTokens("leaving ops", 0)
 	}
+	must(t, json.Unmarshal(r.login(both, ""), &admin))
+	wantTokens("a move to another rule for admins", 1)
+	must(t, store.RevokeToken(t.Context(), admin.User, admin.ID))
+	_, err := store.ExpireExternal(t.Context())
+	must(t, err)
+
+	r.userInfo = http.StatusServiceUnavailable
+	r.wantUser(r.login(nil, ""), annUnder("all")+"viewer")
+	r.loginTo("/shop", both, "")
+	wantTokens("a failure of UserInfo", 1)
+	r.login(inGroups("shop"), "")
+	wantTokens("leaving ops", 0)
 }
