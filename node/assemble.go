@@ -130,10 +130,9 @@ func (n *Node) assembleMaster() (err error) {
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
 	n.agentGuard = agentguard.New(agentguard.Config{
-		Self: self, Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log, OlderVoter: n.hasOlderVoter,
-		Alive:        func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
-		Architecture: n.publishedArchitecture,
-		Approvals:    func(peer string) ([]agentguard.Approval, error) { return n.settings.Approvals(peer) },
+		Self: self, Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log,
+		Alive:     func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
+		Approvals: func(peer string) ([]agentguard.Approval, error) { return n.settings.Approvals(peer) },
 	})
 	n.rewinds = n.newRewindDetector()
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.rewinds, n.log)
@@ -161,8 +160,8 @@ func (n *Node) assembleAdministration() (err error) {
 	n.admin = membership.New(membership.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,
-		Version: n.version, ClusterNames: func() ([]string, error) { return n.settings.ClusterNames() },
-		QuorumFormat: n.quorumFormat, RejectAnonymous: userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg)),
+		ClusterNames:    func() ([]string, error) { return n.settings.ClusterNames() },
+		RejectAnonymous: userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg)),
 	})
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
@@ -309,9 +308,8 @@ func (n *Node) assembleReports() error {
 	}
 	n.security = &secure.Feature{
 		KeyNeedsExport: n.secrets.KeyNeedsExport,
-		OpensAPIs:      n.hasDefault(versions.OpenVoterAPIs),
 		Terms:          n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
-		Violations: n.services.PolicyViolations, Agents: n.agentGuard, HasUsers: n.auth.Users.HasUsers,
+		Violations: n.services.PolicyViolations, Agents: n.agentGuard,
 	}
 	n.webhooks = webhook.New(webhook.Config{
 		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name, Caller: n.users.Caller,

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -237,19 +236,4 @@ func adjustForClockStep(t time.Time) time.Time {
 // listenSharedUDP opens the mesh's socket on the UDP port that it shares with the tunnel.
 func listenSharedUDP(address netip.AddrPort) (*net.UDPConn, error) {
 	return sharedport.Listen(address, sharedport.QUIC)
-}
-
-// publishedArchitecture implements agentguard.Config.Architecture.
-func (n *Node) publishedArchitecture(peer string) string {
-	d, _ := n.mesh.Directory().Node(identity.PeerID(peer))
-	return d.Labels[peers.ArchitectureLabel]
-}
-
-// hasOlderVoter implements agentguard.Config.OlderVoter.
-func (n *Node) hasOlderVoter() bool {
-	status := n.quorum.Status()
-	return slices.ContainsFunc(slices.Concat(status.Voters, status.Standbys), func(m consensus.Member) bool {
-		d, _ := n.mesh.Directory().Node(identity.PeerID(m.ID))
-		return secure.PredatesRosters(d.Labels)
-	})
 }

@@ -15,9 +15,7 @@ import (
 	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/node/users"
-	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p"
 )
 
@@ -32,14 +30,10 @@ type Config struct {
 	Users  Users
 	Log    *slog.Logger
 
-	// Version decides whether a confined member needs a label to get a certificate for its own name, if that has a dot.
-	Version versions.Cluster
 	// ClusterNames returns the cluster's DNS names from the replicated state.
 	ClusterNames func() ([]string, error)
 	// CheckDemotion returns an error if an agent has work that must stay on a node that may vote.
 	CheckDemotion func(ctx context.Context, agent string) error
-	// QuorumFormat returns the newest format that the cluster may store now.
-	QuorumFormat func() gate.Format
 	// RejectAnonymous requires the node's root token in a cluster without users.
 	RejectAnonymous func(feature.Handler) feature.Handler
 	// WithoutExposedHosts removes the hosts of services from the names for a member's API certificate.
@@ -89,7 +83,6 @@ type Leader struct {
 	promotions     *feature.Table[promotion]
 
 	clusterNames        func() ([]string, error)
-	quorumFormat        func() gate.Format
 	rejectAnonymous     func(feature.Handler) feature.Handler
 	checkDemotion       func(ctx context.Context, agent string) error
 	withoutExposedHosts func(s *registry.State, peer string, names []string) []string
@@ -100,13 +93,13 @@ func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
 		master: cfg.Master, users: cfg.Users, log: cfg.Log,
-		tlsNames:            tlsNames{directory: cfg.Mesh.Directory(), version: cfg.Version},
+		tlsNames:            tlsNames{directory: cfg.Mesh.Directory()},
 		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
-		replacements:   feature.NewTable[replacement.Record](cfg.Terms, replacement.Store),
-		tokenAddresses: feature.NewTable[[]string](cfg.Terms, tokenAddressesStore),
-		clusterNames:   cfg.ClusterNames,
-		promotions:     feature.NewTable[promotion](cfg.Terms, promotionStore),
-		quorumFormat:   cfg.QuorumFormat, rejectAnonymous: cfg.RejectAnonymous,
+		replacements:    feature.NewTable[replacement.Record](cfg.Terms, replacement.Store),
+		tokenAddresses:  feature.NewTable[[]string](cfg.Terms, tokenAddressesStore),
+		clusterNames:    cfg.ClusterNames,
+		promotions:      feature.NewTable[promotion](cfg.Terms, promotionStore),
+		rejectAnonymous: cfg.RejectAnonymous,
 	}
 }
 

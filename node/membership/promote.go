@@ -10,7 +10,6 @@ import (
 	"muster/node/feature"
 	"muster/node/peers"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
@@ -43,7 +42,7 @@ func (l *Leader) servePromote(r *http.Request) (any, error) {
 		return l.describeComplete(r.Context(), result), nil
 	}
 
-	if err := checkPromotable(m, node.Labels, l.peers.SupportedFormat(m.Peer), l.quorumFormat()); err != nil {
+	if err := checkPromotable(m, node.Labels); err != nil {
 		return nil, err
 	}
 	if err := l.sendPromotion(r.Context(), m, promotionOrder{CheckOnly: true}); err != nil {
@@ -66,20 +65,15 @@ func (l *Leader) servePromote(r *http.Request) (any, error) {
 }
 
 // checkPromotable returns an error if the leader knows why a member cannot be promoted now.
-func checkPromotable(m peers.MemberInfo, labels map[string]string, nodeFormat, quorumFormat gate.Format) error {
+func checkPromotable(m peers.MemberInfo, labels map[string]string) error {
 	switch {
 	case m.Temporary:
 		return fmt.Errorf("%w: %s is a temporary node, and those never vote: promote another node",
 			feature.ErrRefused, m.Name)
-	case quorumFormat < gate.V7:
-		return fmt.Errorf("%w: promote %s: %w", feature.ErrRefused, m.Name, registry.WhyUnavailable(gate.V7))
 	case !m.Alive && registry.MayVote(m.Role): // it may be restarting, so clients should retry
 		return feature.Errorf(http.StatusBadGateway, "%s is not responding: start it, and repeat the command", m.Name)
 	case !m.Alive:
 		return fmt.Errorf("%w: %s is not responding: start it, and repeat the command", feature.ErrRefused, m.Name)
-	case nodeFormat < gate.V7:
-		return fmt.Errorf("%w: %s runs an earlier release, which cannot read the replicated state: upgrade it first",
-			feature.ErrRefused, m.Name)
 	case labels[peers.LeavingLabel] != "":
 		return fmt.Errorf("%w: %s is leaving the cluster: promote another node", feature.ErrRefused, m.Name)
 	case labels[peers.SuspendedLabel] != "":

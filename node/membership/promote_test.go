@@ -10,27 +10,23 @@ import (
 	"muster/consensus"
 	"muster/consensus/elect"
 	"muster/node/peers"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
 func TestCheckPromotable(t *testing.T) {
 	alive := peers.MemberInfo{Name: "shop", Alive: true}
 	for _, c := range []struct {
-		member       peers.MemberInfo
-		label        string
-		node, quorum gate.Format
-		want         string
+		member peers.MemberInfo
+		label  string
+		want   string
 	}{
-		{alive, "", gate.V7, gate.V7, "<nil>"},
-		{peers.MemberInfo{Alive: true, Temporary: true}, "", gate.V7, gate.V7, "temporary"},
-		{peers.MemberInfo{}, "", gate.V0, gate.V7, "not responding"},
-		{alive, "", gate.V6, gate.V7, "earlier release"},
-		{alive, "", gate.V7, gate.V6, "muster upgrade finish"},
-		{alive, peers.LeavingLabel, gate.V7, gate.V7, "leaving"},
-		{alive, peers.SuspendedLabel, gate.V7, gate.V7, "cannot open its state"},
+		{alive, "", "<nil>"},
+		{peers.MemberInfo{Alive: true, Temporary: true}, "", "temporary"},
+		{peers.MemberInfo{}, "", "not responding"},
+		{alive, peers.LeavingLabel, "leaving"},
+		{alive, peers.SuspendedLabel, "cannot open its state"},
 	} {
-		err := checkPromotable(c.member, map[string]string{c.label: "yes"}, c.node, c.quorum)
+		err := checkPromotable(c.member, map[string]string{c.label: "yes"})
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}

@@ -112,8 +112,11 @@ func (l *Leader) replacementsByToken() (map[string]replacement.Record, error) {
 	return byToken, err
 }
 
-// Observe lists the members that are being replaced, and those among them whose replacements are rejected.
+// Observe lists the members with unapproved names, those that are being replaced, and those among the latter whose
+// replacements are rejected.
 func (l *Leader) Observe(_ context.Context, s *problems.Snapshot) error {
+	l.terms.Read(func(state *registry.State) { s.UnapprovedNames = findUnapprovedNames(state) })
+
 	records, err := l.replacements.List()
 	tokens, tokensErr := l.tokens()
 	if err := cmp.Or(err, tokensErr); err != nil {

@@ -28,7 +28,7 @@ func ReplaceFoundingToken(foundingHash []byte) (ops []*registry.Op, secret []byt
 }
 
 // SecureOps returns the operations that secure an existing cluster, or none if it is secured. They first revoke all
-// join tokens, because nodes of earlier releases have stored the secrets with which they joined.
+// join tokens, because nodes may have stored the secrets with which they joined.
 func SecureOps(s *registry.State) (ops []*registry.Op) {
 	if s.Secured() {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"muster/node/feature"
-	"muster/node/versions"
+	"muster/node/problems"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 )
@@ -20,7 +20,6 @@ const tlsNamesStore = "tls-names"
 // tlsNames keeps the confined members of a secured cluster from getting certificates for the names of other nodes.
 type tlsNames struct {
 	directory *directory.Directory
-	version   versions.Cluster // see Config
 
 	mu      sync.Mutex
 	term    *feature.Term              // the term in which the maps were loaded
@@ -84,7 +83,7 @@ const (
 
 // isApprovedName reports whether a folded name is an address, the member's name or in its labels. Any other name could
 // later be given to a service or a load balancer. Addresses change without an admin, and NAT hides them from the leader.
-func isApprovedName(m *registry.AdmitMember, name string, edition versions.Edition) bool {
+func isApprovedName(m *registry.AdmitMember, name string) bool {
 	own := name == foldTLSName(m.GetName())
 	for key, value := range m.GetAssignment().GetLabels() {
 		kind, _, _ := strings.Cut(key, ".")
@@ -95,20 +94,20 @@ func isApprovedName(m *registry.AdmitMember, name string, edition versions.Editi
 		}
 	}
 	_, err := netip.ParseAddr(name)
-	return err == nil || own && !(edition.Has(versions.ApprovedHostNames) && strings.Contains(name, "."))
+	return err == nil || (own && !strings.Contains(name, "."))
 }
 
-// MembersWithUnapprovedNames returns the members whose certificates lack their own name with the current defaults.
-func (l *Leader) MembersWithUnapprovedNames() (names []string) {
-	l.terms.Read(func(s *registry.State) {
-		for _, m := range s.Members() {
-			if !registry.MayVote(m.GetRole()) && !isApprovedName(m, foldTLSName(m.GetName()), versions.Current().Edition) {
-				names = append(names, m.GetName())
-			}
+// findUnapprovedNames returns the confined members whose certificates cannot have their own name, because it has a dot.
+func findUnapprovedNames(s *registry.State) (nodes []problems.Node) {
+	if !s.Secured() {
+		return nil
+	}
+	for _, m := range s.Members() {
+		if !registry.MayVote(m.GetRole()) && !isApprovedName(m, foldTLSName(m.GetName())) {
+			nodes = append(nodes, problems.Node{Peer: m.GetPeerId(), Name: m.GetName()})
 		}
-	})
-	slices.Sort(names)
-	return names
+	}
+	return nodes
 }
 
 func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
@@ -118,7 +117,7 @@ func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
 		return false
 	case registry.MayVote(self.GetRole()): // it can obtain the CA key anyway
 		return true
-	case strings.HasSuffix(name, ".mesos"), !isApprovedName(self, name, t.version.EditionIn(s)):
+	case strings.HasSuffix(name, ".mesos"), !isApprovedName(self, name):
 		return false
 	}
 	ownName := foldTLSName(self.GetName()) == name

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/node/feature/featuretest"
-	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -72,24 +71,30 @@ func TestConfinedMemberGetsOnlyApprovedAndUnusedTLSNames(t *testing.T) {
 	})
 }
 
-func TestDottedMemberNameNeedsApprovalInNewCluster(t *testing.T) {
+func TestDottedMemberNameNeedsApproval(t *testing.T) {
 	const name = "mail.corp.example"
 	for _, c := range []struct {
 		role, label, value string
-		edition            versions.Edition
 		want               bool
 	}{
-		{"worker", "", "", 0, true}, {"worker", "", "", 1, false}, {"any", "", "", 1, true},
-		{"worker", tlsNameLabel, name, 1, true}, {"worker", tlsDomainLabel, "corp.example", 1, true},
-		{"worker", tlsDomainLabel, "orp.example", 1, false},
+		{"worker", "", "", false}, {"any", "", "", true},
+		{"worker", tlsNameLabel, name, true}, {"worker", tlsDomainLabel, "corp.example", true},
+		{"worker", tlsDomainLabel, "orp.example", false},
 	} {
 		log, m := featuretest.NewLog(), AdmitMember("peer", name, nil).GetAdmitMember()
 		m.Role, m.Assignment = &c.role, &registry.Assignment{Labels: map[string]string{c.label: c.value}}
 		log.State.PutMember(m)
-		names := &tlsNames{directory: directory.New("self", time.Second), version: versions.Cluster{Created: c.edition}}
+		names := &tlsNames{directory: directory.New("self", time.Second)}
 		got, err := names.claim(t.Context(), featuretest.Leading(t, log).Current(), "peer", []string{name})
 		if err != nil || (len(got) == 1) != c.want {
 			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+		if reported := findUnapprovedNames(log.State); reported != nil {
+			t.Errorf("%+v: got the problems %v in a cluster that is not secured", c, reported)
+		}
+		log.State.MarkSecured()
+		if reported := findUnapprovedNames(log.State); (reported == nil) != c.want {
+			t.Errorf("%+v: got the problems %v", c, reported)
 		}
 	}
 }

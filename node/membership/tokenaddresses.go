@@ -13,8 +13,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// tokenAddressesStore holds the addresses in each join token, by token ID. Tokens from before 0.7.0 have no record.
-// Earlier releases can ignore the store, so it has no format that would keep them from voting.
+// tokenAddressesStore holds the addresses in each join token, by token ID. A token without a record is assumed to be
+// reachable.
 const tokenAddressesStore = "token-addresses"
 
 func idOf(token identity.Token) string { return registry.TokenID(identity.HashSecret(token.Secret)) }

@@ -76,6 +76,7 @@ const (
 	NodeNameReused      Kind = "node_name_reused"
 	NodeCloned          Kind = "node_cloned"
 	NodeInsecure        Kind = "node_insecure"
+	NodeNameNotApproved Kind = "node_name_not_approved"
 	NodeOutdated        Kind = "node_outdated"
 	NodeVersionDiffers  Kind = "node_version_differs"
 	NodeRolloutFailed   Kind = "node_rollout_failed"
@@ -229,9 +230,10 @@ var kinds = map[Kind]struct {
 	NodeLinkDown: {Info, "node", "nodes", "Node $ lacks a direct link", checkAddress},
 	NodeAddressChanged: {Info, "node", "nodes", "Node $ has a new public address",
 		"update any firewall rule or DNS record that has the old address"},
-	NodeNameReused: {Warning, "node", "names", "Two members are named $", ""},
-	NodeCloned:     {Warning, "node", "nodes", "A machine is rejected as a clone of $", ""},
-	NodeInsecure:   {Warning, "node", "security", "Node $ is a security risk", ""},
+	NodeNameReused:      {Warning, "node", "names", "Two members are named $", ""},
+	NodeCloned:          {Warning, "node", "nodes", "A machine is rejected as a clone of $", ""},
+	NodeInsecure:        {Warning, "node", "security", "Node $ is a security risk", ""},
+	NodeNameNotApproved: {Info, "node", "security", "Node $ has no TLS certificate for the member name", ""},
 	NodeOutdated: {Critical, "node", "versions", "Node $ has missed an upgrade",
 		"see `muster rollout status upgrade`; unless it is catching up, run `muster upgrade FILE --node $`"},
 	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",

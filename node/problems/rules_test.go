@@ -120,6 +120,7 @@ var ruleTests = [][2]string{
 	{`'upgrade': {'unfinished': '0.8.0'}`, "upgrade_not_finished:c"},
 	{`'upgrade': {'blocked': 'x', 'failed': [{'name': 'a'}]}`, "upgrade_blocked:c upgrade_failed:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},
+	{`'unapprovedNames': [{'peer': 'a', 'name': 'a'}]`, "node_name_not_approved:a"},
 	{`'security': {'unencrypted': true}`, "not_encrypted:c"},
 	{`'security': {'keyNotExported': true}`, "key_not_exported:c"},
 	{`'security': {'notSecured': true, 'unlimitedTokens': ['t'], 'risks': [{'node': 'a', 'cause': 'x', 'remedy': 'x'}]}`,

@@ -46,6 +46,12 @@ func (f *findings) checkSecurity(s *Snapshot) {
 		f.addf(JoinTokenUnlimited, s.Name, "any machine that joins with %s may receive all keys and secrets",
 			strings.Join(ids, " or ")).Remedy = "once your nodes have joined, run " + strings.Join(commands, " and ")
 	}
+	for _, n := range s.UnapprovedNames {
+		p := f.addNode(NodeNameNotApproved, n, "a worker's or gateway's name with a dot needs a label; "+
+			"once its certificate is renewed without one, clients cannot connect by that name")
+		p.Remedy = Remedyf("if the name is this machine's, run `muster node set %s --label %s`, and then "+
+			"`muster node restart %s`", n.Name, "tls-name="+n.Name, n.Name)
+	}
 	for _, r := range s.Security.Risks {
 		p := f.add(NodeInsecure, r.Node, r.Cause)
 		p.Subject.ID, p.Remedy, p.part = r.Peer, r.Remedy, r.Cause

@@ -40,7 +40,8 @@ type Cluster struct {
 	RolloutFailures   []RolloutFailure
 	Restarting        map[string]bool // the peers that a rollout is restarting, and still waits for
 
-	ReturnedNodes []Node // the members that have responded while their replacements were joining
+	ReturnedNodes   []Node // the members that have responded while their replacements were joining
+	UnapprovedNames []Node // confined members whose certificates cannot have their own name
 	// Replacements has the ID of a valid join token for each member that is being replaced, by peer ID.
 	Replacements map[string]string
 }

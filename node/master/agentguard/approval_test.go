@@ -97,7 +97,7 @@ func TestTypedFormOfNumericAttributesIsPinned(t *testing.T) {
 			}
 		}
 		a.acceptResources()
-		register("", "") // an earlier release
+		register("", "") // pins the description without the texts
 		register("007", "007")
 		register("7.0", "007")
 		a.acceptResources()

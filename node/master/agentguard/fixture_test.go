@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -23,11 +22,10 @@ import (
 // world is a Guard between fake agents and a fake master.
 type world struct {
 	*testing.T
-	guard      *Guard
-	terms      *feature.Terms
-	endTerm    func()
-	olderVoter atomic.Bool
-	nodes      map[string]*testNode
+	guard   *Guard
+	terms   *feature.Terms
+	endTerm func()
+	nodes   map[string]*testNode
 }
 
 func simulate(t *testing.T, secured bool, test func(*world)) {
@@ -57,7 +55,6 @@ func (w *world) failOver() {
 	w.endTerm()
 	w.guard = New(Config{
 		Master: w, Alive: func(string) bool { return true }, Log: slog.New(slog.DiscardHandler),
-		OlderVoter: w.olderVoter.Load,
 	})
 	_, w.endTerm = w.terms.Begin(w.Context(), next, w.guard)
 	synctest.Wait()

@@ -20,15 +20,10 @@ type Port = link.Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent]
 
 // Config holds the dependencies of a Guard.
 type Config struct {
-	// Architecture returns the architecture in a node's directory record, or "". It may be nil.
-	Architecture func(peer string) string
-
 	Self   string // this node's peer ID
 	Master Port
 	Alive  func(peer string) bool // whether a member responds
 	Log    *slog.Logger
-	// OlderVoter reports whether a voter or standby runs a build that would lead without maintaining the rosters.
-	OlderVoter func() bool
 	// Approvals returns the parts of its description that a node has received as stored settings. It may be nil.
 	Approvals func(peer string) ([]Approval, error)
 }
@@ -192,7 +187,6 @@ func (g *Guard) Placement(ctx context.Context, peer string) Placement {
 	case <-time.After(registrationWait):
 	}
 	p := b.placement()
-	p.AllowsOlderGrants = p.AllowsOlderGrants || g.cfg.OlderVoter()
 	t.Read(func(s *registry.State) {
 		if a := s.Agent(p.Agent); a == nil || a.GetStatus() != registry.Agent_ADMITTED {
 			p.Agent = "" // its tasks may have been replaced

@@ -3,15 +3,12 @@ package agentguard
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"muster/node/feature"
-	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -99,22 +96,6 @@ func TestDelayedRegistrationDoesNotInvalidateLaterTasks(t *testing.T) {
 		}
 		a.expectTasks(1, task)
 	})
-}
-
-func TestTasksOfOlderLeaderSurvive(t *testing.T) {
-	for _, upgrade := range []bool{true, false} { // otherwise a voter is rolled back
-		simulate(t, true, func(w *world) {
-			w.olderVoter.Store(upgrade)
-			a := w.worker("a")
-			awaitRosters()
-			task := a.launch("web", nil)
-			unstamped := a.up.(*agentLink).sign(claim.Reported(a.registration(task)))
-			a.proofs = slices.Collect(maps.Values(unstamped))
-			w.olderVoter.Store(!upgrade)
-			w.failOver()
-			a.expectTasks(1, task)
-		})
-	}
 }
 
 func TestReusedTaskIDIsNotKilledByNewLeader(t *testing.T) {

@@ -1,7 +1,6 @@
 package agentguard
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"muster/node/link"
 	"muster/offers/claim"
-	"muster/offers/extension/nodearch"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/resource"
@@ -87,9 +85,6 @@ func (l *agentLink) enforceKill(k *protocol.KillTask) {
 func (l *agentLink) Receive(m *protocol.AgentToMaster) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r := m.GetRegister(); r != nil {
-		l.addArchitecture(r)
-	}
 	switch {
 	case l.key == nil && l.term.secured():
 		return errRegisterAgain
@@ -106,14 +101,6 @@ func (l *agentLink) Receive(m *protocol.AgentToMaster) error {
 		return err
 	}
 	return l.forwardVerified(m)
-}
-
-// addArchitecture completes the registration of an earlier release, which publishes its architecture only in the
-// directory, if at all.
-func (l *agentLink) addArchitecture(r *protocol.Register) {
-	if lookup := l.term.guard.cfg.Architecture; lookup != nil && r.Architecture == nil {
-		r.Architecture = new(cmp.Or(lookup(l.peer), nodearch.Unknown))
-	}
 }
 
 // forward removes the proofs, so that they do not appear in the master's recordings.

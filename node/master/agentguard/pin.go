@@ -110,7 +110,7 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 }
 
 // acceptedTexts returns the typed form of a node's numeric attributes. Constraints match it, so it is pinned too. That
-// happens when it is first reported, because an earlier release may have pinned the rest of the description.
+// happens when it is first reported, because a pinned description may lack it.
 func (l *agentLink) acceptedTexts(reported map[string]string, stored record, approvals []Approval) (map[string]string, error) {
 	if slices.ContainsFunc(approvals, func(a Approval) bool { return maps.Equal(a.AttributeTexts, reported) }) {
 		return reported, nil

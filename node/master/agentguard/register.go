@@ -62,9 +62,6 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 		if err != nil {
 			return err
 		}
-		if l.term.guard.cfg.OlderVoter() { // it may have launched tasks without stamps
-			latest.Roster = roster{}
-		}
 		l.ledger.setAcceptUntil(stored.AcceptUntil)
 		v := l.verifier(append(m.Proofs, stored.Accepted)...)
 		l.removeUnproven(r, v)

@@ -142,7 +142,6 @@ func (t *term) storeRosters(ctx context.Context) {
 }
 
 func (t *term) storeRosterBatch(ctx context.Context, peers []string) {
-	suspended := t.guard.cfg.OlderVoter()
 	err := t.table.Update(ctx, func(tx *feature.Tx[record]) error {
 		for _, peer := range peers {
 			if t.isRemoved(peer) {
@@ -151,8 +150,6 @@ func (t *term) storeRosterBatch(ctx context.Context, peers []string) {
 				tx.Delete(peer + rosterSuffix)
 			} else if b := t.ledgerOf(peer); b.accepting.Load() > 0 {
 				t.markRosterStale(peer)
-			} else if suspended {
-				tx.Delete(peer + rosterSuffix)
 			} else {
 				tx.Put(peer+rosterSuffix, record{Roster: b.nextRoster()})
 			}

@@ -26,13 +26,11 @@ type Feature struct {
 	Terms      *feature.Terms
 	Directory  *directory.Directory
 	Users      *userapi.Feature
-	HasUsers   func() bool
 	View       func(context.Context) (*view.View, error)
 	Violations func(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error)
 	Agents     Agents
 
 	KeyNeedsExport func() bool
-	OpensAPIs      func() bool // the cluster has the default versions.OpenVoterAPIs
 }
 
 // Agents verifies the registrations of confined nodes. agentguard.Guard implements it.
@@ -133,15 +131,10 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) (err error
 	if found.NotSecured {
 		found.NoAdmin, err = f.Users.Store().NeedsAdmin("")
 	}
-	var risks []apitypes.SecurityRisk
-	switch {
-	case !found.NotSecured:
-		risks = findRisks(f.listMembers())
-	case f.HasUsers(): // every member is trusted, but clients are not
-		risks = findOpenNodes(f.listMembers())
-	}
-	for _, r := range risks {
-		found.Risks = append(found.Risks, problems.Risk(r))
+	if !found.NotSecured {
+		for _, r := range findRisks(f.listMembers()) {
+			found.Risks = append(found.Risks, problems.Risk(r))
+		}
 	}
 	into.Security = found
 	return err

@@ -42,13 +42,9 @@ func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 			confined = append(confined, m.name)
 		}
 		if m.labels == nil {
-			plan.Risks = append(plan.Risks, m.risk("its release and settings are unknown, because it is down",
+			plan.Risks = append(plan.Risks, m.risk("its settings are unknown, because it is down",
 				"start it, or run `muster node rm "+m.peer+"`"))
 		}
-	}
-	var opened []string
-	if f.OpensAPIs() {
-		opened = trusted
 	}
 	workloads, err := f.describeWorkloads(ctx)
 	plan.Changes = slices.Concat(
@@ -59,7 +55,7 @@ func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 		describe("These attributes are ignored until you set them with `muster node set NODE --label KEY=VALUE`", attributes),
 		describe("These offline workers need `muster node accept NODE` unless they return within an hour", offline),
 		describe("These nodes may vote, and keep access to all keys and secrets", trusted),
-		describe("From their next start, these nodes serve other machines on port 5050, unless they set api", opened),
+		describe("From their next start, these nodes serve other machines on port 5050, unless they set api", trusted),
 		describe("These join tokens are revoked, because nodes may have stored them", tokens),
 		workloads)
 	return plan, err

@@ -6,13 +6,12 @@ import (
 	"muster/node/peers"
 	"muster/node/problems"
 	"muster/node/users/auth"
-	"muster/node/users/userapi"
 	"muster/offers/registry"
 )
 
 // Labels in a node's directory record. They reveal mistakes in its settings. A compromised node can omit them.
 const (
-	supportLabel        = "confines" // the node's release enforces the rules of a secured cluster
+	supportLabel        = "confines" // without it, a leader of 0.7.0 reports the node as a risk
 	jwtKeyLabel         = "jwt_key"  // the fingerprint of jwt_secret_key
 	passwordsLabel      = "plain_passwords"
 	anonymousReadsLabel = "anonymous_reads"
@@ -32,9 +31,6 @@ func AddLabels(labels map[string]string, cfg *config.Config, callers *auth.Authe
 	}
 }
 
-// PredatesRosters reports whether a node's build confines workers, but lacks the rosters of package agentguard.
-func PredatesRosters(labels map[string]string) bool { return labels[supportLabel] == "yes" }
-
 type member struct {
 	peer, name  string
 	mayVote     bool              // according to the replicated state
@@ -48,17 +44,6 @@ func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
 	return apitypes.SecurityRisk{Node: m.name, Peer: m.peer, Cause: cause, Remedy: remedy}
 }
 
-// findOpenNodes returns the members whose release predates users, as after a downgrade.
-func findOpenNodes(members []member) (risks []apitypes.SecurityRisk) {
-	for _, m := range members {
-		if m.labels != nil && m.labels[userapi.Label] == "" {
-			risks = append(risks, m.risk("its release ignores the cluster's users, so only the setting secrets protects its API",
-				"upgrade it"))
-		}
-	}
-	return risks
-}
-
 // findRisks examines the members that have a record.
 func findRisks(members []member) []apitypes.SecurityRisk {
 	risks, keyUsers := []apitypes.SecurityRisk{}, map[string]int{}
@@ -66,9 +51,6 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 		keyUsers[m.labels[jwtKeyLabel]]++
 	}
 	for _, m := range members {
-		if m.labels != nil && m.labels[supportLabel] == "" {
-			risks = append(risks, m.risk("its release trusts every member and does not require TLS", "upgrade it"))
-		}
 		if m.mayVote && !registry.MayVote(m.labels[peers.RoleLabel]) {
 			risks = append(risks, m.risk("only its settings or an unfinished promotion keep it from voting; "+
 				"its certificate gives access to all keys",

@@ -8,12 +8,11 @@ import (
 )
 
 func TestFindRisks(t *testing.T) {
-	voter := member{name: "office", mayVote: true, labels: map[string]string{supportLabel: "yes", jwtKeyLabel: "shared"}}
+	voter := member{name: "office", mayVote: true, labels: map[string]string{jwtKeyLabel: "shared"}}
 	for _, c := range []struct {
 		mayVote            bool
 		label, value, want string
 	}{
-		{false, supportLabel, "", "its release"},
 		{true, peers.RoleLabel, "worker", "its certificate"},
 		{false, peers.RoleLabel, "worker", ""},
 		{false, jwtKeyLabel, "shared", "jwt_secret_key"},
@@ -23,7 +22,7 @@ func TestFindRisks(t *testing.T) {
 		{true, passwordsLabel, "yes", ""},
 		{true, anonymousReadsLabel, "yes", "without credentials"},
 	} {
-		m := member{name: "shop", mayVote: c.mayVote, labels: map[string]string{supportLabel: "yes"}}
+		m := member{name: "shop", mayVote: c.mayVote, labels: map[string]string{}}
 		m.labels[c.label] = c.value
 		got := findRisks([]member{voter, m, {name: "down", mayVote: true}})
 		if len(got) != min(1, len(c.want)) || len(got) == 1 && (got[0].Node != "shop" || !strings.Contains(got[0].Cause, c.want)) {
@@ -33,7 +32,7 @@ func TestFindRisks(t *testing.T) {
 }
 
 func TestRemedyKeepsTheNodesVolumes(t *testing.T) {
-	labels := map[string]string{supportLabel: "yes", peers.RoleLabel: "worker"}
+	labels := map[string]string{peers.RoleLabel: "worker"}
 	remedy := findRisks([]member{{name: "shop", mayVote: true, labels: labels}})[0].Remedy
 	if !strings.Contains(remedy, "node demote shop") {
 		t.Errorf("the remedy abandons the node's volumes: %s", remedy)
@@ -42,19 +41,9 @@ func TestRemedyKeepsTheNodesVolumes(t *testing.T) {
 
 func TestIncompleteDemotionIsARisk(t *testing.T) {
 	for role, want := range map[string]int{"any": 1, "worker": 0} {
-		m := member{name: "shop", labels: map[string]string{supportLabel: "yes", "role": role}}
+		m := member{name: "shop", labels: map[string]string{"role": role}}
 		if got := findRisks([]member{m}); len(got) != want {
 			t.Errorf("a worker that runs with the role %s: got %v, want %d risks", role, got, want)
 		}
-	}
-}
-
-func TestNodeThatIgnoresUsersIsARisk(t *testing.T) {
-	risks := findOpenNodes([]member{
-		{name: "current", labels: map[string]string{"users": "yes"}}, {name: "unknown"},
-		{name: "downgraded", labels: map[string]string{peers.RoleLabel: "worker"}},
-	})
-	if len(risks) != 1 || risks[0].Node != "downgraded" {
-		t.Errorf("got %v, want only the downgraded node", risks)
 	}
 }

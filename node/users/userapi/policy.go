@@ -8,7 +8,7 @@ import (
 	"muster/offers/acl"
 )
 
-// Label marks the nodes that enforce the roles of users.
+// Label is published by every node. A leader of 0.7.0 adds no first user while a node lacks it.
 const Label = "users"
 
 // policy implements users.Policy.
@@ -16,17 +16,8 @@ type policy struct{ Config }
 
 func (p policy) InFile(name string) bool { return p.Callers.Credentials.Has(name) }
 
-// CheckFirst returns an error if adding the first user would leave nodes unprotected or lock out frameworks.
+// CheckFirst returns an error if adding the first user would lock out frameworks.
 func (p policy) CheckFirst(ctx context.Context, force bool) error {
-	var old, frameworks []string
-	for _, d := range p.Mesh.Directory().Nodes() {
-		if d.Alive && d.Labels[Label] == "" {
-			old = append(old, d.Name)
-		}
-	}
-	if len(old) > 0 {
-		return fmt.Errorf("upgrade these nodes first, because they would ignore the users: %s", abbreviate(old))
-	}
 	if force || p.Callers.Enabled() {
 		return nil
 	}
@@ -34,6 +25,7 @@ func (p policy) CheckFirst(ctx context.Context, force bool) error {
 	if err != nil {
 		return fmt.Errorf("list the frameworks that would be locked out: %w", err)
 	}
+	var frameworks []string
 	for _, f := range v.Frameworks() {
 		if info := f.GetFrameworkInfo(); info.GetPrincipal() != acl.BuiltInPrincipal {
 			frameworks = append(frameworks, fmt.Sprintf("%.60q", info.GetName()))

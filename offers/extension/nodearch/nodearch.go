@@ -12,7 +12,7 @@ const (
 	Attribute = "muster.arch"
 	// Default is the architecture of an agent without the attribute.
 	Default = "amd64"
-	// Unknown is the architecture of a node whose release does not report one.
+	// Unknown is the architecture of a node that reports an invalid one.
 	Unknown = "unknown"
 )
 
