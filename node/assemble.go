@@ -85,7 +85,7 @@ func (n *Node) assembleCluster() (err error) {
 	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.auth, n.log)
 	n.policy.Cluster, n.acls = n.mesh.ClusterName(), n.policy.ACLs.WithUsers(n.auth.Users)
 	n.terms = newTerms(n.quorum, n.metrics)
-	n.limits = limits.Checker{Terms: n.terms, Version: n.version, DiskSize: n.diskSize}
+	n.limits = limits.Checker{Terms: n.terms, DiskSize: n.diskSize}
 	n.access = &access.Control{
 		Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: func(r audit.Record) { n.audit.Add(r) },
 		NameOf: func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) },
@@ -151,7 +151,6 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
 		InaccessibleVariableBytes: n.variableQuota().Owners.InaccessibleBytes,
-		GroupRuns:                 n.hasDefault(versions.GroupRuns),
 	})
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
@@ -304,7 +303,6 @@ func (n *Node) assembleReports() error {
 		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.WholeMap, Agent: n.agent,
 		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
 		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "", Facts: n.inventory.Facts,
-		WorkloadLogs: n.hasDefault(versions.WorkloadLogs),
 	}
 	n.security = &secure.Feature{
 		KeyNeedsExport: n.secrets.KeyNeedsExport,
@@ -315,7 +313,6 @@ func (n *Node) assembleReports() error {
 		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name, Caller: n.users.Caller,
 		LostLeader: n.peers.LostLeader, HasLeader: func() bool { return n.peers.Leadership().Leader != "" },
 		Problems: func(ctx context.Context) (_, _ []problems.Problem, _ error) { return n.problems.Current(ctx) },
-		Version:  n.version,
 	})
 	n.users.Store().AddCredentialSource(n.webhooks.Credentials)
 	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.rollouts.Members, Log: n.log})

@@ -13,8 +13,6 @@ func TestAnOperatorKillsATask(t *testing.T) {
 	w.up.answer = func(m *protocol.GatewayToMaster) {
 		r := &protocol.Reply{CallId: m.GetOperate().CallId}
 		switch k := m.GetOperate().GetKill(); {
-		case k.GetFrameworkId().GetValue() == "old": // simulates an older leader that does not support kill requests
-			r.Code, r.Message = proto.Uint32(400), proto.String("Failed to validate master::Call: Expecting 'type' to be present")
 		case k.GetTaskId().GetValue() == "t1" && k.GetKillPolicy().GetGracePeriod().GetNanoseconds() == 5:
 			r.Code = proto.Uint32(202)
 		default:
@@ -30,7 +28,6 @@ func TestAnOperatorKillsATask(t *testing.T) {
 	}{
 		{`{"framework_id":{"value":"F"},"task_id":{"value":"t1"},"kill_policy":{"grace_period":{"nanoseconds":5}}}`, 202, ""},
 		{`{"framework_id":{"value":"F"},"task_id":{"value":"t2"}}`, 404, "no such task"},
-		{`{"framework_id":{"value":"old"},"task_id":{"value":"t1"}}`, 501, "the leader's version does not support killing a single task: upgrade it"},
 		{`{"task_id":{"value":"t1"}}`, 400, "Expecting 'framework_id' to be present"},
 		{`{"framework_id":{"value":"F"}}`, 400, "Expecting 'task_id' to be present"},
 		{`{`, 400, "Failed to parse body into JSON: unexpected end of JSON input at byte 1"},

@@ -11,13 +11,12 @@ import (
 	"muster/isolate/image/format"
 	"muster/node/feature"
 	"muster/node/peers"
-	"muster/node/users/auth"
 )
 
 // List returns the pushed images that this node may download. It works on any node.
 func (f *Feature) List(ctx context.Context) ([]ImageStatus, error) { return f.listRepository(ctx, "") }
 
-// listRepository is List for one repository. A leader of an earlier release returns all images.
+// listRepository is List for one repository.
 func (f *Feature) listRepository(ctx context.Context, repository string) ([]ImageStatus, error) {
 	return f.queryList(ctx, url.Values{"repository": {repository}})
 }
@@ -74,8 +73,7 @@ func (f *Feature) put(ctx context.Context, img Image, r *http.Request) error {
 }
 
 func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
-	// Earlier releases send no name, and do not know users.
-	if name := r.URL.Query().Get("name"); name != img.Name && (name != "" || auth.APIToken(r) != "") {
+	if r.URL.Query().Get("name") != img.Name {
 		return nil, fmt.Errorf("%w: the image's name differs from the one in the URL", feature.ErrRefused)
 	}
 	// This can take minutes, so it precedes the checks whose results could change in that time.

@@ -74,7 +74,6 @@ func (c imageCluster) Fill(ctx context.Context, d *blob.Download, holders []stri
 const quickLookupTimeout = 2 * time.Second
 
 func (c imageCluster) LookupPushed(ctx context.Context, name string, wait bool) (*image.Source, error) {
-	d := c.f.cfg.Mesh.Directory()
 	if !wait {
 		if !c.f.hasLeader() {
 			return nil, errors.New("the cluster has no leader")
@@ -82,9 +81,6 @@ func (c imageCluster) LookupPushed(ctx context.Context, name string, wait bool) 
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, quickLookupTimeout)
 		defer cancel()
-	}
-	if l, known := d.Node(d.Leader()); known && l.Labels[Label] == "" && l.Peer != c.f.cfg.Mesh.ID() {
-		return nil, nil // the leader runs an earlier release
 	}
 	found, err := c.f.lookup(ctx, name)
 	if isDenied(err) {

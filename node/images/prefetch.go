@@ -21,8 +21,7 @@ import (
 // prefetchEventInterval is the time between the events that keep the response open. They cross the node's uplink.
 const prefetchEventInterval = 10 * time.Second
 
-// PrefetchOn pulls the images of tasks on an agent's node. It does nothing if that node runs an earlier release. It
-// must be called on the leader.
+// PrefetchOn pulls the images of tasks on an agent's node. It must be called on the leader.
 func (f *Feature) PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error {
 	tasks, err := f.cfg.Credentials.WithPullCredentials(tasks)
 	if err != nil {
@@ -41,13 +40,10 @@ func (f *Feature) PrefetchOn(ctx context.Context, agent string, tasks []*mesos.T
 		return err
 	}
 	events, err := f.cfg.Client.Send(ctx, feature.Request{Method: http.MethodPost, Path: prefetchPath, Peer: peer}, body)
-	if err == nil {
-		return resultOf(events)
+	if err != nil {
+		return err
 	}
-	if status := feature.Status(err); status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
-		return nil
-	}
-	return err
+	return resultOf(events)
 }
 
 // servePrefetch pulls the images of a TaskGroupInfo in protobuf encoding.

@@ -94,7 +94,7 @@ func (c *Catalog) LaterPushes() []string {
 }
 
 // encodePushes returns "NAME TIME" for as many of the latest pushes as fit in a Report. They have no field of their own,
-// because a leader of release 0.3.0 rejects unknown fields but ignores unknown digests.
+// because a leader of 0.7.0 expects them among the digests, and rejects unknown fields.
 func encodePushes(times map[string]time.Time) (encoded []string) {
 	const limit = 200
 	names := slices.SortedFunc(maps.Keys(times), func(a, b string) int { return times[b].Compare(times[a]) })

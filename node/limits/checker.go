@@ -6,15 +6,13 @@ import (
 	"slices"
 
 	"muster/node/feature"
-	"muster/node/versions"
 	"muster/offers/acl"
 	"muster/offers/registry"
 )
 
-// Checker applies the limits on the leader. The zero value describes an earlier cluster without users.
+// Checker applies the limits on the leader. The zero value describes a cluster without users.
 type Checker struct {
 	Terms    *feature.Terms
-	Version  versions.Cluster      // see RejectsInNewClusters
 	DiskSize func() (int64, error) // in bytes; if it is nil, limits in DiskPercent are not enforced
 }
 
@@ -34,10 +32,6 @@ func (c Checker) Owners() Owners {
 		c.Terms.Read(func(s *registry.State) { users = s.Entries(acl.UsersStore) })
 	}
 	return ownersOf(acl.Grants{}.With(users))
-}
-
-func (c Checker) enforces(l *Limit) bool {
-	return l.Kind != RejectsInNewClusters || c.Version.Has(versions.SharedLimits)
 }
 
 // resolve returns a limit in the unit of its usage.
@@ -61,7 +55,7 @@ func nearlyReaches(used, limit int64) bool { return limit > 0 && used*5 >= limit
 // so a group that is over its share can still deploy fixes, but cannot take the last fifth from the others.
 func (c Checker) Check(row *Limit, change Change, measure func() Usage) error {
 	grows := slices.ContainsFunc(change.Growth.sortedKeys(), func(path string) bool { return change.Growth[path] > 0 })
-	if !grows || !c.enforces(row) || !change.Deployer && row.Reserve == 0 {
+	if !grows || (!change.Deployer && row.Reserve == 0) {
 		return nil
 	}
 	l, err := c.resolve(row)
@@ -126,7 +120,7 @@ func (c Checker) Warnings(measured map[*Limit]Usage) (all []Warning, _ error) {
 			if used[owner] > used[largest] {
 				largest = owner
 			}
-			if c.enforces(row) && (l.PerUser || owners[owner]) && nearlyReaches(used[owner], l.Share) {
+			if (l.PerUser || owners[owner]) && nearlyReaches(used[owner], l.Share) {
 				all = append(all, l.shareWarning(owner, used[owner]))
 			}
 		}

@@ -74,25 +74,13 @@ func TestTotalsFitIntoTheReplicatedState(t *testing.T) {
 	}
 }
 
-func TestEarlierClustersAcceptWhatOneTeamCouldStore(t *testing.T) {
-	const unlimited = 1 << 40
-	c := newChecker(t)
-	for l, amount := range map[*Limit]int64{
-		ImageNames: 1000, Secrets: 10_000, Configs: 10_000, SecretData: 128 << 20, Variables: 64 << 20, ServicePorts: 10_001,
-		ImageData: unlimited, Definitions: unlimited, NodePorts: unlimited, VirtualIPs: unlimited, ExposedHosts: unlimited,
-	} {
-		if err := c.Check(l, Change{Growth: Usage{"/a/x": amount}, Deployer: true}, func() Usage { return nil }); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
 func TestWarningsBeginAtEightyPercent(t *testing.T) {
 	warnings, err := newChecker(t).Warnings(map[*Limit]Usage{
 		ImageNames: {"/a/x": 800, "/b/x": 799, "/of-admins": 900}, ImageData: {"/a/x": 160, "/b/x": 400},
 	})
 	want := []Warning{
 		{"image names of group /a", "group /a uses 800 of its share of 1,000", ImageNames.remedyFor("/a"), "/a"},
+		{"image data of group /b", "group /b uses 400 B of its share of 400 B", ImageData.remedyFor("/b"), "/b"},
 		{"image data", "the cluster uses 560 B of 700 B; group /b uses the most, 400 B", ImageData.remedyFor("/b"), ""},
 	}
 	if err != nil || !slices.Equal(warnings, want) {

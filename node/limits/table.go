@@ -38,14 +38,13 @@ type Kind int
 
 // The kinds.
 const (
-	Rejects              Kind = iota
-	RejectsInNewClusters      // clusters without versions.SharedLimits only report a problem
-	Evicts                    // the largest consumer loses its oldest record; being full is not a problem
-	AdminOnly                 // only admins create the objects, up to Total
-	Aggregate                 // has no shares, because other rows limit what a group adds to it
+	Rejects   Kind = iota
+	Evicts         // the largest consumer loses its oldest record; being full is not a problem
+	AdminOnly      // only admins create the objects, up to Total
+	Aggregate      // has no shares, because other rows limit what a group adds to it
 )
 
-// MaxUserData is the size of the table of users that nodes of all releases accept, in bytes.
+// MaxUserData is the size of the table of users that nodes accept, in bytes.
 const MaxUserData = 2 << 20
 
 const removeServices = "see `muster service list`, and remove unused services with `muster service rm SERVICE`"
@@ -53,11 +52,11 @@ const removeServices = "see `muster service list`, and remove unused services wi
 const expireImages = "list old tags with `muster image expire $ --tags '*' --keep 10`, narrow the pattern to those " +
 	"that you no longer need, and delete them with --yes"
 
-// The limits. A share that earlier clusters enforce must never be lowered.
+// The limits. A share must never be lowered, because a group may already use all of it.
 var (
 	ImageNames = &Limit{Name: "image names", Share: 1000, Total: 3500, Reserve: 500, Remedy: expireImages}
 	ImageData  = &Limit{
-		Name: "image data", Unit: DiskPercent, Kind: RejectsInNewClusters, Share: 40, Total: 70, Remedy: expireImages,
+		Name: "image data", Unit: DiskPercent, Share: 40, Total: 70, Remedy: expireImages,
 	}
 	Secrets = &Limit{
 		Name: "secrets", Share: 10_000, Total: 30_000, Reserve: 2000,
@@ -73,24 +72,24 @@ var (
 	}
 	// Definitions includes versions and runs.
 	Definitions = &Limit{
-		Name: "service and job data", Unit: Bytes, Kind: RejectsInNewClusters, Share: 96 << 20, Total: 320 << 20,
+		Name: "service and job data", Unit: Bytes, Share: 96 << 20, Total: 320 << 20,
 		Remedy: "remove unused services and jobs with `muster service rm SERVICE` and `muster job rm JOB`",
 	}
 	ServicePorts = &Limit{
-		Name: "service ports", Kind: RejectsInNewClusters, Share: 4000, Total: 9500, Remedy: removeServices,
+		Name: "service ports", Share: 4000, Total: 9500, Remedy: removeServices,
 	}
 	NodePorts = &Limit{
-		Name: "published and fixed ports", Kind: RejectsInNewClusters, Share: 20_000, Total: 60_000, Remedy: removeServices,
+		Name: "published and fixed ports", Share: 20_000, Total: 60_000, Remedy: removeServices,
 	}
 	VirtualIPs = &Limit{
-		Name: "virtual IPs", Kind: RejectsInNewClusters, Share: 20_000, Total: 60_000, Remedy: removeServices,
+		Name: "virtual IPs", Share: 20_000, Total: 60_000, Remedy: removeServices,
 	}
 	// ExposedHosts limits the ingress's certificates.
 	ExposedHosts = &Limit{
-		Name: "exposed hosts", Kind: RejectsInNewClusters, Share: 5000, Total: 15_000, Remedy: removeServices,
+		Name: "exposed hosts", Share: 5000, Total: 15_000, Remedy: removeServices,
 	}
 	Variables = &Limit{
-		Name: "framework variables", Unit: Bytes, Kind: RejectsInNewClusters,
+		Name: "framework variables", Unit: Bytes,
 		Share: registry.MaxPrincipalBytes, Total: registry.MaxTotalBytes - 8<<20, Reserve: 8 << 20,
 		Remedy: "as the framework's user, delete unused variables with DELETE /muster/v1/variables",
 	}

@@ -15,7 +15,6 @@ import (
 	"muster/node/peers"
 	"muster/node/problems"
 	"muster/offers/acl"
-	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 )
 
@@ -45,15 +44,14 @@ func (f *Feature) browseRoutes() []feature.Route {
 }
 
 // nodeTableRoute declares the table of nodes. It runs on the leader, which knows the health of services. If the leader
-// is missing or too old, the receiving node serves the other columns, unless it is confined.
+// is missing, the receiving node serves the other columns, unless it is confined.
 func (f *Feature) nodeTableRoute(serve feature.Handler) feature.Route {
 	return feature.Route{
 		Pattern: "GET " + nodetable.Path, Handle: serve,
 		Audience: feature.Everyone, Protocol: feature.Services, Forwarders: feature.AnyMember,
 		Receive: func(forward feature.Handler) feature.Handler {
 			return func(w http.ResponseWriter, r *http.Request) error {
-				l := string(f.Peers.Leadership().Leader)
-				if !f.Peers.SelfConfined() && (l == "" || f.Peers.SupportedFormat(l) < gate.V5) {
+				if !f.Peers.SelfConfined() && f.Peers.Leadership().Leader == "" {
 					return serve(w, r)
 				}
 				return forward(w, r)
@@ -66,7 +64,7 @@ func (f *Feature) nodeTableRoute(serve feature.Handler) feature.Route {
 func (f *Feature) browse(acls *acl.Rules) http.Handler {
 	return browse.New(browse.Config{
 		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.TasksOfUnregisteredAgents, Members: f.Members, ACLs: acls,
-		Facts: f.Facts, WorkloadLogs: f.WorkloadLogs,
+		Facts: f.Facts,
 	})
 }
 
@@ -82,14 +80,9 @@ func (f *Feature) browseAnywhere(here http.Handler) http.Handler {
 			ctx, forward = limited, true
 		}
 		if to, ok := f.remoteLeader(); ok && forward {
-			response, err := f.Peers.Request(ctx, r.Method, r.URL, to)
-			if err == nil && response.StatusCode != http.StatusNotFound {
+			if response, err := f.Peers.Request(ctx, r.Method, r.URL, to); err == nil {
 				peers.CopyResponse(w, response)
 				return
-			}
-			// A 404 means that the leader runs an older version without these routes.
-			if err == nil {
-				_ = response.Body.Close() // the body is not needed
 			}
 		}
 		here.ServeHTTP(w, r)

@@ -201,7 +201,6 @@ func (d *DaemonMetrics) FetchClusterMetrics(ctx context.Context) map[string]floa
 	}
 	out, err := feature.Call[map[string]float64](ctx, d.Client, request, nil)
 	if err != nil {
-		// This is logged only at debug level, because leaders of older versions lack the route.
 		d.Log.Debug("failed to get cluster metrics from the leader", "err", err)
 		return nil
 	}

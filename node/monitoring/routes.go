@@ -28,7 +28,6 @@ type Feature struct {
 	Views          *link.Views
 	Map            func() *netmap.Map
 	Facts          func(context.Context) *nodetable.Facts
-	WorkloadLogs   func() bool // see versions.WorkloadLogs
 	Agent          interface{ State() *state.Agent }
 	Monitor        *telemetry.Monitor
 	Oversubscriber *oversubscribe.Oversubscriber

@@ -34,7 +34,6 @@ func (f *Feature) authorizeUsage(r *http.Request, principal string) error {
 	return nil
 }
 
-// restrictUsage also removes all tasks of a node of an earlier release, which reports no groups.
 func restrictUsage(view *apitypes.UsageView, g acl.Grant) {
 	view.Tasks = slices.DeleteFunc(view.Tasks, func(t apitypes.TaskUsage) bool { return !g.CoversGroup(t.Group) })
 }

@@ -66,7 +66,7 @@ type Entry struct {
 // Entries is Grouped with one entry per application. The most severe entries are first. Among them, those with a
 // recovery command are first.
 func (l List) Entries() (entries []Entry, omitted int) {
-	groups, omitted := l.Grouped()
+	groups, omitted := l.Groups, l.Omitted
 	position := map[string]int{}
 	for _, g := range groups {
 		at, found := position[g.Application]

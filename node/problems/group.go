@@ -101,12 +101,3 @@ func JoinNames(names []string, limit int) string {
 	}
 	return strings.Join(names, ", ")
 }
-
-// Grouped returns the list's groups, and the number of problems beyond the limit. It also accepts a list from an
-// earlier release, which has no groups.
-func (l List) Grouped() (groups []Group, omitted int) {
-	if l.Groups != nil {
-		return l.Groups, l.Omitted
-	}
-	return GroupProblems(l.Problems), l.Counts[Critical] + l.Counts[Warning] + l.Counts[Info] - len(l.Problems)
-}

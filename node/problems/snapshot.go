@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Snapshot holds the facts that the rules examine. Any part may be empty. The field names of the parts match the
-// routes that list the same objects, so that a client can decode a Snapshot from a leader of an earlier release.
+// Snapshot holds the facts that the rules examine. Any part may be empty.
 type Snapshot struct {
 	Time      time.Time
 	Unchecked map[string]string // why a part could not be read, by its name
@@ -228,7 +227,7 @@ type Backup struct {
 	KeyError       string
 	Time, Failed   time.Time // of the last success and failure
 	Error, Warning string
-	Remedy         string // for a lost volume; "" from a leader of an earlier release
+	Remedy         string // for a lost volume
 }
 
 // Move is a move or a restore of an instance's volumes.

@@ -88,7 +88,6 @@ type term struct {
 func (d *Detector) Lead(current *feature.Term) {
 	t := &term{
 		Term: current, Detector: d, id: rand.Uint64(), began: time.Now(),
-		// Earlier releases ignore the store. While one of them leads, the preceding leadership only appears longer.
 		table:    feature.NewTable[history](current, storeName),
 		recorded: make(chan struct{}), rejected: make(chan struct{}, 1), unlinked: make(chan struct{}, 1),
 		links: map[string]int{}, checked: map[string]bool{}, ahead: map[string]bool{}, evidence: map[string]receipt{},

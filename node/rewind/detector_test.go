@@ -243,8 +243,7 @@ func TestOrdinaryOperationRaisesNoAlarm(t *testing.T) {
 				c.restart()
 			}
 		},
-		"a leader of an earlier release": func(c *cluster) { c.endTerm(); c.term++; c.write(9); c.restart() },
-		"an agent without a receipt":     func(c *cluster) { c.shop.Receipt = nil; c.restart() },
+		"an agent without a receipt": func(c *cluster) { c.shop.Receipt = nil; c.restart() },
 		"a leader that could not record its leadership": func(c *cluster) {
 			c.locked(func() { c.deposed, c.at.Term = true, c.term+1 })
 			c.restart()

@@ -56,14 +56,13 @@ type agentLink struct {
 	signed []byte // last, with its signature
 }
 
-// Send adds a receipt to the messages that change what an agent runs or holds. It also adds it to all other proofs,
-// because an agent of an earlier release would otherwise evict it. After the number of voters has changed, the next
-// heartbeat has a receipt too, so that an idle agent can prove that the issuer was not the only voter.
+// Send adds a receipt to the messages that change what an agent runs or holds. After the number of voters has changed,
+// the next heartbeat has a receipt too, so that an idle agent can prove that the issuer was not the only voter.
 func (l *agentLink) Send(m *protocol.MasterToAgent) error {
 	changesAgent := m.GetRegistered() != nil || m.GetRunTask() != nil || m.GetKillTask() != nil ||
 		m.GetApplyOperation() != nil
 	reportsVoters := m.GetHeartbeat() != nil && l.votersChanged()
-	if !changesAgent && !reportsVoters && len(m.Proofs) == 0 {
+	if !changesAgent && !reportsVoters {
 		return l.Sender.Send(m)
 	}
 	signed := l.currentReceipt()

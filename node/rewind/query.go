@@ -13,7 +13,7 @@ import (
 
 const (
 	queryInterval    = time.Second
-	maxQueryInterval = 5 * time.Minute // for a node that fails to answer, as those of earlier releases do
+	maxQueryInterval = 5 * time.Minute // for a node that fails to answer
 	queryTimeout     = 3 * time.Second
 	queriesPerRound  = 16
 	// claimDelay is how long a node must claim a later term before that is reported. A deposed leader steps down sooner.

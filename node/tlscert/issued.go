@@ -65,7 +65,7 @@ func LoadStored(dir string) (*NodeCertificate, error) {
 	}
 	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
 		i.setCurrent(&pair)
-		if first, _ := pem.Decode(own); first.Type == requestBlock { // earlier releases do not store the request
+		if first, _ := pem.Decode(own); first.Type == requestBlock { // without it, the certificate is requested again
 			i.request = first.Bytes
 		}
 	}

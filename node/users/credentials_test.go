@@ -39,7 +39,7 @@ func TestFormerAdminsCredentialsAreRevokedOrListed(t *testing.T) {
 		bob := addAdmin(t, s, "bob", TokenRequest{Caller: ann})
 		must(t, s.Issue(ctx, ann, joinToken(c, 1)))
 		must(t, s.Issue(ctx, bob, joinToken(c, 2)))
-		must(t, joinToken(c, 3).Create(0)) // as an earlier release does
+		must(t, joinToken(c, 3).Create(0)) // without an issuer
 		c.PutMember(&registry.AdmitMember{PeerId: new("p"), Name: new("n"), TokenId: new("01")})
 		for _, ttl := range []time.Duration{time.Hour, time.Nanosecond} {
 			must(t, s.Issue(ctx, ann, IssueRequest{Kind: Kubeconfig, ID: "k", DefaultTTL: ttl, Create: func(float64) error { return nil }}))

@@ -13,8 +13,7 @@ import (
 	"muster/offers/registry"
 )
 
-// issuedStore records the issuers of credentials that are stored elsewhere, or not at all. Earlier releases replicate it
-// without reading it.
+// issuedStore records the issuers of credentials that are stored elsewhere, or not at all.
 const issuedStore = "issued-credentials"
 
 // Anonymous is the issuer in a cluster that requires no credentials. No user can have this name.

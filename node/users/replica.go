@@ -101,7 +101,7 @@ func (r *Replica) Stale() bool {
 	return r.damaged.Load() || len(announced) > 0 && !bytes.Equal(announced, r.Table().sum[:])
 }
 
-// Follow records the digest that the leader has announced. A leader of an earlier release announces none, which leaves
+// Follow records the digest that the leader has announced. Without a known leader it is empty, which leaves
 // the copy unchanged. While the copy is stale, a goroutine in wg fetches the table, first after delay().
 func (r *Replica) Follow(ctx context.Context, wg *sync.WaitGroup, sum []byte, fetch Fetch, delay func() time.Duration) {
 	r.announced.Store(&sum)

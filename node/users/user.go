@@ -45,7 +45,7 @@ type Token struct {
 	Expires     time.Time `json:"expires,omitzero"`
 	Hash        []byte    `json:"hash,omitempty"` // SHA-256 of the token; never in API responses
 
-	Issuer   string    `json:"issuer,omitempty"`  // empty if an earlier release stored the token
+	Issuer   string    `json:"issuer,omitempty"`  // empty if it is unknown
 	Replaced time.Time `json:"replaced,omitzero"` // when its holder last exchanged it
 
 	ReplacedBy string `json:"replacedBy,omitempty"` // the ID of its successor; see Store.ReplaceToken
@@ -88,7 +88,7 @@ type Identity struct {
 	acl.Grant                 // empty unless the caller is a user of the cluster
 	May           Permissions `json:"may"`
 
-	// GroupRuns means that the caller has a group, and that the cluster has the default versions.GroupRuns.
+	// GroupRuns is true if the caller has a group. Without it, `muster run` of 0.7.0 ignores that group.
 	GroupRuns bool `json:"groupRuns,omitempty"`
 }
 

@@ -186,7 +186,7 @@ func TestFollowRequiresCredentialsUntilUsersArrive(t *testing.T) {
 			t.Error("no credentials are required while the users are being fetched")
 		}
 		wg.Wait()
-		follow(nil) // a leader of an earlier release
+		follow(nil) // no leader is known
 		if wg.Wait(); !r.Table().HasUsers() || calls.Load() != 3 {
 			t.Errorf("got users %v after %d fetches", r.Table().Grants, calls.Load())
 		}

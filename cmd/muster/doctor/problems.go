@@ -49,7 +49,7 @@ func mergeProblems(found []finding, list problems.List, self string) []finding {
 	for _, check := range list.Checks {
 		found = append(found, finding{Check: check, Verdict: fine, What: cmp.Or(passed[check], "no problem")})
 	}
-	groups, unlisted := list.Grouped()
+	groups, unlisted := list.Groups, list.Omitted
 	listed, affected := map[problems.Kind]int{}, map[string]bool{}
 	for _, g := range groups {
 		f := describeGroup(g, list.Problems, self)

@@ -39,8 +39,7 @@ type Config struct {
 	Members      func() []Member                // if nil, nodes are derived from the agents
 	ACLs         *acl.Rules                     // nil if callers may view everything
 
-	Facts        func(context.Context) *nodetable.Facts // may be nil
-	WorkloadLogs func() bool                            // see versions.WorkloadLogs [no]
+	Facts func(context.Context) *nodetable.Facts // may be nil
 }
 
 // Member describes a node in the mesh's directory.
@@ -119,8 +118,6 @@ type cluster struct {
 	// Node names by agent ID, and framework names by framework ID.
 	agentNamed, frameworkNamed map[string]string
 
-	workloadLogs bool // only for the log sources
-
 	sees        func(do acl.Action, role string) bool
 	seesService func(id string) bool
 	pause       func() // called regularly to yield the CPU
@@ -161,7 +158,6 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	body, err := b.buildResponse(v, feature.Principal(r), func(c *cluster) (any, error) {
 		c.old, c.facts = old, facts
-		c.workloadLogs = what == "log-sources" && b.cfg.WorkloadLogs != nil && b.cfg.WorkloadLogs()
 		return answer(c, q)
 	})
 	switch {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api/listing"
+	"muster/node/problems"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -157,25 +158,30 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 	}
 }
 
-// TestOverviewListsProblemsBySeverity checks that the most severe problem comes first and that similar problems are
-// limited.
-func TestOverviewListsProblemsBySeverity(t *testing.T) {
+func TestObservedProblemsAreSortedBySeverity(t *testing.T) {
 	r := newRig(t)
 	now := proto.Float64(float64(time.Now().Unix()))
-	for i := range 9 {
-		r.task(fmt.Sprint("bad", i), mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: now, Message: proto.String("exit 1")}, 1)
+	r.task("bad", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: now, Message: proto.String("exit 1")}, 1)
+	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: proto.Bool(false)}, 1)
+	s := &problems.Snapshot{Time: time.Now()}
+	Observe(r.view, r.cfg.Members(), s)
+	var got []string
+	for _, p := range problems.Find(s) {
+		if p.Subject.Type != "cluster" {
+			got = append(got, p.Summary)
+		}
 	}
+	if want := []string{"Node node-b is unresponsive", "Task sick is unhealthy", "Task bad failed"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOverviewCountsNodesAndTasks(t *testing.T) {
+	r := newRig(t)
+	now := proto.Float64(float64(time.Now().Unix()))
 	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: proto.Bool(false)}, 1)
 	var o overview
 	r.get("overview", &o)
-	var reported []string
-	for _, x := range o.Trouble {
-		reported = append(reported, x.Level+" "+x.What)
-	}
-	want := []string{"bad Node node-b is unresponsive", "warn Task sick is unhealthy"}
-	if len(reported) > 8 || !slices.Equal(reported[:2], want) || !slices.Contains(reported, "info Task bad0 failed") {
-		t.Errorf("%q, want %q", reported, want)
-	}
 	if o.Nodes[silent] != 1 || o.Nodes[up] != 1 || o.Tasks[unhealthy] != 1 || o.Total.CPUs != 16 || o.Leader != "node-a" {
 		t.Errorf("%+v", o)
 	}
@@ -209,7 +215,7 @@ func TestLastViewIsServedWithoutLeader(t *testing.T) {
 	r.cfg.Snapshot = func(ctx context.Context) (*view.View, error) { return now(ctx) }
 	r.handler = New(r.cfg)
 	var o overview
-	if code := r.get("overview", &o); code != http.StatusOK || o.Nodes[silent] != 1 || o.Trouble[0].What != "The cluster has no leader" {
+	if code := r.get("overview", &o); code != http.StatusOK || o.Nodes[silent] != 1 || o.Leader != "" {
 		t.Errorf("%d %+v", code, o)
 	}
 	var tasks listing.List
@@ -226,7 +232,7 @@ func TestLastViewIsServedWithoutLeader(t *testing.T) {
 }
 
 // The lists of services and jobs report their own problems, by name.
-func TestOverviewOmitsBuiltInSchedulers(t *testing.T) {
+func TestProblemsOmitBuiltInSchedulers(t *testing.T) {
 	r := newRig(t)
 	for _, id := range []string{"F0", "F1"} {
 		r.view.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{
@@ -235,9 +241,10 @@ func TestOverviewOmitsBuiltInSchedulers(t *testing.T) {
 		}))
 	}
 	r.task("web", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: new(float64(time.Now().Unix()))}, 1)
-	var o overview
-	if r.get("overview", &o); len(o.Trouble) != 1 || o.Trouble[0].Kind != "node" {
-		t.Errorf("got %+v, want only the unresponsive node", o.Trouble)
+	s := &problems.Snapshot{Time: time.Now()}
+	Observe(r.view, r.cfg.Members(), s)
+	if len(s.Frameworks) > 0 || len(s.Tasks) > 0 {
+		t.Errorf("got the frameworks %+v and the tasks %+v, want none", s.Frameworks, s.Tasks)
 	}
 }
 

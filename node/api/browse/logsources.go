@@ -24,7 +24,7 @@ func (c *cluster) listLogSources(params listing.Query) (any, error) {
 		return nil, err
 	}
 
-	list := logsource.List{Tasks: []logsource.Task{}, WorkloadLogs: c.workloadLogs}
+	list := logsource.List{Tasks: []logsource.Task{}, WorkloadLogs: true}
 	for _, f := range c.Frameworks() {
 		info := f.GetFrameworkInfo()
 		if !q.IsRunBy(info) {

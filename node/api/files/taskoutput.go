@@ -77,7 +77,6 @@ func (f *Files) withOutput(name string, read func(dir *os.File, file string) err
 }
 
 // output serves GET /muster/v1/output?path=&position=&length=&grep=. The position may be an age, as in since:10m.
-// Earlier releases reject that, whereas they would ignore another parameter.
 func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	name := q.Get("path")

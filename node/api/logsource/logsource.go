@@ -21,7 +21,7 @@ type List struct {
 	Tasks     []Task   `json:"tasks"`          // oldest first
 	Gaps      []string `json:"gaps,omitempty"` // the reasons why tasks may be missing
 
-	WorkloadLogs bool `json:"workloadLogs"` // the cluster has the default of that name in package versions
+	WorkloadLogs bool `json:"workloadLogs"` // always true; without it, the CLI of 0.7.0 prints fewer logs to a pipe
 }
 
 // Task locates the output of a task.

@@ -25,9 +25,6 @@ func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if reply.Code == http.StatusBadRequest { // an older leader rejects the request because it contains no Mesos call
-		return api.Errorf(http.StatusNotImplemented, "the leader's version does not support killing a single task: upgrade it")
-	}
 	writeReply(w, reply)
 	return nil
 }

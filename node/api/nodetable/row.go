@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// Path is the table's route. It is separate from the plain list of nodes, so that an earlier release responds with
-// status 404 instead of ignoring a filter.
+// Path is the table's route.
 const Path = "/muster/v1/browse/node-table"
 
 // Health summarizes the services on a node.

@@ -249,7 +249,7 @@ func (t *Transfers) LookupAtSite(ctx context.Context, q image.Query) *image.Sour
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
-		case q.Digest != "" && found.Digest != q.Digest: // earlier releases ignore the digest
+		case q.Digest != "" && found.Digest != q.Digest: // the peer has returned another image
 		case !trusted:
 			untrusted = found
 		case q.Digest != "":

@@ -70,8 +70,6 @@ type report struct {
 
 // New returns the feature.
 func New(cfg Config) *Feature {
-	// Releases of format 3 replicate this store without reading it. A newer format would let any failing task end the
-	// option to downgrade.
 	table := feature.NewTable[record](cfg.Terms, "task-failures").Encrypted(feature.Expendable, redactOutput)
 	return &Feature{
 		cfg: cfg, table: table, queue: make(chan failure, maxQueued),

@@ -2,7 +2,6 @@ package failures
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -78,9 +77,6 @@ func (f *Feature) send(ctx context.Context, failed failure) error {
 			_, err := feature.Call[struct{}](ctx, f.cfg.Client, feature.Request{Method: http.MethodPost, Path: reportPath}, out)
 			if attempts++; err == nil || attempts == maxAttempts || feature.Status(err) == statusOverQuota {
 				return err
-			}
-			if feature.Status(err) == http.StatusNotFound {
-				return errors.New("the leader runs an earlier release")
 			}
 		}
 		if !backoff.Sleep(ctx, backoff.Jitter(retryInterval)) {

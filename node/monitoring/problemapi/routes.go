@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -78,9 +77,6 @@ func (m *Monitor) serveList(r *http.Request) (any, error) {
 	}
 	s := &problems.Snapshot{Time: time.Now(), Cluster: m.cfg.Members()}
 	if s.Leaderless = !m.cfg.HasLeader(); !s.Leaderless {
-		if feature.Status(err) == http.StatusNotFound {
-			err = errors.New("the leader runs an earlier release; until it is upgraded, use `muster status`")
-		}
 		s.Unchecked = map[string]string{"services": err.Error()}
 	}
 	list := q.Filter.Select(s, problems.Find(s))

@@ -1,3 +1,3 @@
-// Package problemclient reads problems and node reports over HTTP. For daemons of releases that have neither
-// route, and for a cluster without a leader, it collects the facts from other routes and applies the same rules.
+// Package problemclient reads problems and node reports over HTTP. Without the leader's list, it applies the same rules
+// to the members and their reports.
 package problemclient

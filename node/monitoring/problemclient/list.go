@@ -1,7 +1,6 @@
 package problemclient
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -29,34 +28,36 @@ func GetThroughNode(node *client.Client) GetFunc {
 // List returns the leader's list if there is one, and otherwise a partial list. With refresh, the leader first queries
 // every node.
 func (get GetFunc) List(ctx context.Context, members apitypes.NodesView, refresh bool) (list problems.List, err error) {
+	s := &problems.Snapshot{Time: time.Now(), Unchecked: map[string]string{}}
 	if members.Leader != "" {
 		err := get(ctx, "", fmt.Sprintf("%s?refresh=%t", problems.Path, refresh), &list)
-		// A node rejects a route that it does not know with 403, unless the user is an admin.
-		if !list.Partial && !hasStatus(err, http.StatusNotFound) && !hasStatus(err, http.StatusForbidden) {
+		confined := slices.ContainsFunc(members.Nodes, func(n apitypes.NodeView) bool { return n.Self && n.Confined })
+		switch {
+		case confined && (list.Partial || hasStatus(err, http.StatusForbidden)):
+			s.Unchecked["services"] = problems.LoginRequired
+		case list.Partial:
+			s.Unchecked["services"] = causeOfPartial(list)
+		default:
 			return list, err
 		}
 	}
-	s := &problems.Snapshot{Time: time.Now(), Unchecked: map[string]string{}}
+
 	get.collectNodes(ctx, members, s)
-	if !s.Leaderless {
-		get.collectFromLeader(ctx, string(members.Leader), s)
-		confined := slices.ContainsFunc(members.Nodes, func(n apitypes.NodeView) bool { return n.Self && n.Confined })
-		if confined && len(s.Schedulers) == 0 {
-			s.Unchecked["services"] = cmp.Or(s.Unchecked["services"], problems.LoginRequired)
-		}
-	}
 	list = problems.Filter{}.Select(s, problems.Find(s))
 	list.Partial = true
-	// These routes do not tell which nodes are behind NAT.
+	// The members do not tell which nodes are behind NAT.
 	list.Checks = slices.DeleteFunc(list.Checks, func(check string) bool { return check == problems.ToleranceCheck })
 	return list, nil
 }
 
-// noteFailure ignores the routes that a release lacks, and those that the user may not read.
-func noteFailure(s *problems.Snapshot, part string, err error) {
-	if err != nil && !hasStatus(err, http.StatusNotFound) && !hasStatus(err, http.StatusForbidden) {
-		s.Unchecked[part] = err.Error()
+// causeOfPartial returns why a node did not get the leader's list.
+func causeOfPartial(list problems.List) string {
+	for _, p := range list.Problems {
+		if p.Kind == problems.CheckFailed {
+			return p.Cause
+		}
 	}
+	return "the leader does not respond"
 }
 
 func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView, s *problems.Snapshot) {
@@ -79,43 +80,12 @@ func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView,
 		s.Nodes = append(s.Nodes, n)
 	}
 	get.Reports(ctx, peers, true, func(peer string, r problems.Report, err error) {
-		if noteFailure(s, "node reports", err); err == nil {
+		if err == nil {
 			s.Reports[peer] = r
+		} else if !hasStatus(err, http.StatusForbidden) { // not every user may read the reports
+			s.Unchecked["node reports"] = err.Error()
 		}
 	})
-}
-
-func (get GetFunc) collectFromLeader(ctx context.Context, leader string, s *problems.Snapshot) {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-	read := func(part, path string, into any) { noteFailure(s, part, get(ctx, "", path, into)) }
-	var other struct { // the fields of several responses
-		Schedulers    []problems.Scheduler
-		SecretsLocked bool `json:"secrets_locked"`
-		Clusters      []struct {
-			Cluster  struct{ Name string }
-			Problems []string
-		}
-	}
-	noteFailure(s, "nodes", ReadRows(ctx, get, "nodes", &s.Nodes))
-	noteFailure(s, "services", ReadRows(ctx, get, "services", &s.Services))
-	noteFailure(s, "jobs", ReadRows(ctx, get, "jobs", &s.Jobs))
-	noteFailure(s, "quorum", get(ctx, leader, "/muster/v1/quorum", &other))
-	noteFailure(s, "announcement", get(ctx, leader, "/muster/v1/announced", &s.Announcement))
-	read("schedulers", "/muster/v1/schedulers", &other)
-	read("Kubernetes clusters", "/muster/v1/kubernetes", &other)
-	read("guarantees", "/roles", &s.Workloads)
-	read("backups", "/v2/backups", &s.Data)
-	read("moves", "/v2/moves", &s.Data)
-	read("recovery", "/muster/v1/recovery", &s.Data)
-	read("images", "/muster/v1/images/pushed", &s.Images)
-	read("CSI volumes", "/muster/v1/csi", &s.CSI)
-	s.Schedulers = other.Schedulers
-	s.SecretsLocked = other.SecretsLocked
-	s.Kubernetes = map[string][]string{}
-	for _, c := range other.Clusters {
-		s.Kubernetes[c.Cluster.Name] = c.Problems
-	}
 }
 
 // ReadRows reads all pages of one of the web UI's lists. On failure, it leaves rows unchanged.

@@ -3,7 +3,6 @@ package problemclient
 import (
 	"context"
 	"errors"
-	"net/http"
 	"strconv"
 	"sync"
 	"time"
@@ -50,15 +49,6 @@ func (get GetFunc) readReport(ctx context.Context, peer string, refresh bool) (r
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	err = get(ctx, peer, problems.ReportPath+"?refresh="+strconv.FormatBool(refresh), &r)
-	if hasStatus(err, http.StatusNotFound) {
-		var disks struct{ Problems []problems.VolumeFault }
-		var network diagnose.Status
-		if err = get(ctx, peer, diagnose.StatusPath+"?peers=none", &network); hasStatus(err, http.StatusNotFound) {
-			network.Off, err = "its release has no cluster network", nil
-		}
-		err = errors.Join(err, get(ctx, peer, "/muster/v1/disks", &disks), get(ctx, peer, "/muster/v1/clock", &r))
-		r.Volumes, r.Network = disks.Problems, SummarizeNetwork(&network)
-	}
 	r.Skew = time.Until(r.Time)
 	return r, err
 }

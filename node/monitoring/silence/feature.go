@@ -23,7 +23,7 @@ type Scope struct {
 	Selector selector.Selector `json:"selector,omitzero"`
 
 	// A request may name a job or a framework's ID instead of a service. The leader then stores their problems'
-	// owner in Service. An earlier release, which drops these fields, therefore matches nothing instead of everything.
+	// owner in Service.
 	Job       string `json:"job,omitempty"`
 	Framework string `json:"framework,omitempty"`
 }
@@ -53,7 +53,7 @@ type Feature struct {
 	added    chan struct{}           // capacity 1
 }
 
-// New returns the feature. Silences do not raise the data format: a leader that ignores them only sends more alerts.
+// New returns the feature.
 func New(cfg Config) *Feature {
 	return &Feature{cfg, feature.NewTable[Silence](cfg.Terms, "silences"), make(chan struct{}, 1)}
 }

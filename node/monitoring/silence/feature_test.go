@@ -18,17 +18,10 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func newFeature(t *testing.T) *Feature {
 	log := featuretest.NewLog()
-	log.Before = func(op *registry.Op) error {
-		if op.GetAdmitFramework() == nil && registry.FormatOfKind(op.Kind()) > gate.V4 {
-			t.Error("a silence prevents a downgrade")
-		}
-		return nil
-	}
 	f := New(Config{
 		Terms: featuretest.Terms(log), Log: slog.New(slog.DiscardHandler),
 		ACLs: &acl.Rules{Users: acl.Grants{

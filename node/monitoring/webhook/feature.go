@@ -12,7 +12,6 @@ import (
 	"muster/node/feature"
 	"muster/node/problems"
 	"muster/node/users"
-	"muster/node/versions"
 )
 
 const (
@@ -31,8 +30,7 @@ type Config struct {
 	Transport http.RoundTripper // [http.DefaultTransport]
 	Log       *slog.Logger
 
-	Caller  func(*http.Request) (users.Caller, error)
-	Version versions.Cluster // decides the delay of a new webhook
+	Caller func(*http.Request) (users.Caller, error)
 
 	Node       string                                      // this node's name
 	LostLeader func() (lost bool, changed <-chan struct{}) // whether this voter or standby has no Raft leader

@@ -16,7 +16,6 @@ import (
 
 	"muster/node/feature/featuretest"
 	"muster/node/problems"
-	"muster/node/versions"
 	"muster/offers/registry"
 )
 
@@ -48,7 +47,6 @@ func testFleet(t *testing.T, format Format, delay string, size int, test func(*f
 		f.Feature = New(Config{
 			Caller: callerInQuery,
 			Terms:  featuretest.Terms(f.log), Transport: f, Log: slog.New(slog.DiscardHandler), Problems: f.evaluate,
-			Version: versions.Cluster{Created: 1},
 		})
 		_, f.endTerm = f.cfg.Terms.Begin(t.Context(), 1, f)
 		f.call("PUT", "/ops", fmt.Sprintf(`{"url":"https://receiver.invalid","format":%q,"delay":%q}`, format, delay))
@@ -257,14 +255,15 @@ func TestProblemThatOutlastsItsSilenceIsSent(t *testing.T) {
 
 func TestNewLeaderResolvesNothingThatMayStillFail(t *testing.T) {
 	testFleet(t, Generic, "0s", 1, func(f *fleet) {
-		f.till.Global, f.till.Condition = false, "degraded" // as an earlier release reports a global service
+		f.till.Global, f.till.Condition = false, "degraded"
 		f.pass(time.Minute)
 		f.failOver()
-		f.till.Global, f.Unchecked = true, map[string]string{"services": "busy"}
+		f.till.Condition, f.Unchecked = "", map[string]string{"services": "busy"}
 		f.pass(20 * time.Minute)
-		f.till.Faults[0].Fault, f.Unchecked = "unhealthy", nil
+		f.expectNamed("/till", 1, 0)
+		f.Unchecked = nil
 		f.pass(20 * time.Minute)
-		f.expectNamed("/till", 2, 0)
+		f.expectNamed("/till", 1, 1)
 	})
 }
 

@@ -66,7 +66,7 @@ type delivery struct {
 	ResolveDelay time.Duration `json:"resolve_delay,omitempty"` // set if the problem flaps
 }
 
-// recordKey returns the key of a problem's delivery. Earlier releases use the same one for a problem without a node.
+// recordKey returns the key of a problem's delivery.
 func recordKey(p problems.Problem) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q%s", p.Kind, p.Severity, p.Subject, incidentOf(p).node)))
 }
@@ -112,10 +112,6 @@ func urgency(s problems.Severity) int { return -slices.Index(problems.Severities
 
 // inherit adds a problem that an earlier leader has delivered.
 func (o *outbox) inherit(d delivery, now time.Time) {
-	if o.alerts[o.keyOf(d.Problem)] != nil { // an earlier release has sent two kinds for one incident
-		o.unrecorded[recordKey(d.Problem)] = nil
-		return
-	}
 	o.alerts[o.keyOf(d.Problem)] = &alert{delivery: d, state: firing, resolveAt: now.Add(max(takeoverDelay, d.ResolveDelay))}
 }
 
@@ -123,20 +119,16 @@ func (o *outbox) inherit(d delivery, now time.Time) {
 type evidence struct {
 	worst       map[incident]problems.Severity
 	unconfirmed map[incident]bool
-	onNodes     map[incident]bool // the incidents that some node has, without the node
-	offline     map[string]bool   // by node ID
-	incomplete  bool              // a source of facts has failed
+	offline     map[string]bool // by node ID
+	incomplete  bool            // a source of facts has failed
 }
 
 func collectEvidence(current, unconfirmed []problems.Problem) evidence {
-	e := evidence{map[incident]problems.Severity{}, map[incident]bool{}, map[incident]bool{}, map[string]bool{}, false}
+	e := evidence{worst: map[incident]problems.Severity{}, unconfirmed: map[incident]bool{}, offline: map[string]bool{}}
 	for _, p := range current {
 		i := incidentOf(p)
 		if worst, found := e.worst[i]; !found || urgency(p.Severity) > urgency(worst) {
 			e.worst[i] = p.Severity
-		}
-		if i.node != "" {
-			e.onNodes[incident{kind: i.kind, subject: i.subject}] = true
 		}
 		if p.Kind.MeansOffline() {
 			e.offline[p.Subject.ID] = true
@@ -163,9 +155,6 @@ func (o *outbox) observe(current, unconfirmed []problems.Problem, now time.Time)
 		}
 		switch {
 		case now.Before(a.resolveAt):
-		case a.state == firing && a.lastSeen.IsZero() && !a.Secondary && e.onNodes[key.incident]:
-			o.unrecorded[recordKey(a.Problem)] = nil // it is from an earlier release, and the nodes' alerts replace it
-			delete(o.alerts, key)
 		case a.state == pending, a.state == resolved && now.Sub(a.resolveAt) > flapWindow,
 			a.state != firing && len(o.alerts) > maxUnsent:
 			delete(o.alerts, key)

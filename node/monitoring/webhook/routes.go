@@ -17,7 +17,6 @@ import (
 	"muster/node/limits"
 	"muster/node/problems"
 	"muster/node/users"
-	"muster/node/versions"
 	"muster/offers/registry"
 )
 
@@ -25,7 +24,7 @@ import (
 const Path = "/muster/v1/webhooks"
 
 const (
-	defaultDelay = 2 * time.Minute // outlasts a reboot; see versions.DelayedAlerts
+	defaultDelay = 2 * time.Minute // outlasts a reboot
 	maxDelay     = 24 * time.Hour
 )
 
@@ -182,7 +181,7 @@ func (f *Feature) applyDefaults(h Hook) (Hook, error) {
 		h.Format = ""
 	}
 	h.Delay = cmp.Or(h.Delay, old.Delay)
-	if h.Delay == "" && !exists && h.Format != "" && f.cfg.Version.Has(versions.DelayedAlerts) {
+	if h.Delay == "" && !exists && h.Format != "" {
 		h.Delay = defaultDelay.String()
 	}
 	if h.delay() == 0 {

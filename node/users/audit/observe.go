@@ -81,7 +81,7 @@ func (o *observer) finish(status int) {
 		return
 	}
 	targets, failure := o.outcome.Result()
-	if len(targets) == 0 && !o.isCall { // the request did not reach its handler, or the leader is of an earlier release
+	if len(targets) == 0 && !o.isCall { // the request did not reach its handler
 		targets = jsonTargets(o.body.bytes())
 	}
 	o.done, o.record.Status, o.record.ID = true, cmp.Or(failure, status), rand.Text()[:16]

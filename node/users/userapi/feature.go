@@ -37,8 +37,6 @@ type Config struct {
 
 	// InaccessibleVariableBytes returns the field of that name in a users.Review, for a user's new grant.
 	InaccessibleVariableBytes func(name string, g acl.Grant) (int64, error)
-
-	GroupRuns func() bool // see versions.GroupRuns [no]
 }
 
 // Feature is the feature.Feature for users and their API tokens.

@@ -88,7 +88,7 @@ func (f *Feature) revokeToken(r *http.Request) (any, error) {
 
 func (f *Feature) whoami(r *http.Request) (any, error) {
 	who := users.IdentityOf(f.cfg.ACLs, feature.Principal(r))
-	who.GroupRuns = who.Group != "" && f.cfg.GroupRuns != nil && f.cfg.GroupRuns()
+	who.GroupRuns = who.Group != ""
 	return who, nil
 }
 

@@ -154,8 +154,6 @@ func TestNodeReportsHourlyAndWhenItMatters(t *testing.T) {
 		expect("steady usage", 5*time.Hour, 5)
 		u.MemPeak, n.failure = 110*mib, feature.ErrNoLeader
 		expect("a new peak, without a leader", 3*time.Minute, 3)
-		n.failure = feature.Errorf(404, "no such route")
-		expect("a leader of an earlier release", 10*time.Minute, 1)
 		n.agent.Term, n.failure = 2, nil
 		expect("a new leader", 10*time.Minute, 1)
 	})

@@ -104,8 +104,6 @@ func (r *Recorder) upload(ctx context.Context, client feature.Client) {
 	case s.term != term: // the new leader's report is already scheduled
 	case err == nil:
 		s.since, s.sent, s.notBefore = report.Time, time.Now(), time.Now().Add(urgentInterval)
-	case feature.Status(err) == http.StatusNotFound: // the leader runs an earlier release
-		s.urgent = true
 	default:
 		r.log.Debug("failed to report the usage of services and jobs", "err", err)
 		s.urgent, s.notBefore = true, time.Now().Add(retryInterval)
