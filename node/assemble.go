@@ -211,10 +211,8 @@ func (n *Node) assembleAgent() (err error) {
 func (n *Node) assembleApplications() (err error) {
 	if n.network, err = network.New(network.Config{
 		Node: n.cfg, Machine: n.machine.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views,
-		Locator: leaderLocator{n.mesh.Directory()}, Users: n.auth.Users, AllowsJobs: n.hasDefault(versions.AllowedJobs),
-		ACLs:  n.acls,
+		Locator: leaderLocator{n.mesh.Directory()}, Users: n.auth.Users, ACLs: n.acls,
 		Agent: n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
-		ExpiresVIPs: n.hasDefault(versions.ExpireIdleVIPs),
 	}); err != nil {
 		return err
 	}

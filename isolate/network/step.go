@@ -174,10 +174,6 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	return s.applyToSpec(spec, r, h)
 }
 
-// LegacyResolvConf returns the path of the resolv.conf that earlier releases gave to containers on the host network.
-// The file is in the directory Config.Dir. It names the DNS server that such containers still use.
-func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
-
 // writeHostNetworkFiles applies the DNS and add-host parameters of a container in the host's network, as Docker does.
 func (s *Step) writeHostNetworkFiles(spec *isolate.Spec) error {
 	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})

@@ -9,7 +9,7 @@ import (
 // A resolver with a high ndots option, as in every Kubernetes pod, appends its search domains even to full names. It
 // tries example.com.muster before example.com. A partial map must deny such names without a voter.
 
-// commonTLDs is part of the protocol. A label must not be added, because an earlier leader would not report its use.
+// commonTLDs is part of the protocol. A label must not be added, because a leader of the previous release would not report its use.
 var commonTLDs = strings.Fields(`com net org edu gov mil int info biz app dev cloud tech xyz aws goog arpa
 	local localdomain lan home corp internal intranet private box test example muster mesos directory`)
 

@@ -8,13 +8,11 @@ import (
 	"muster/node/netmap"
 	"muster/offers/acl"
 	"muster/offers/mesos"
-	"muster/offers/registry"
 	"muster/offers/view"
 )
 
-func TestAllowFromAdmitsJobsOnceTheClusterHasTheDefault(t *testing.T) {
-	w, adopted := newWorld(t), false
-	w.builder.sources.AllowsJobs = func() bool { return adopted }
+func TestAllowFromAdmitsJobsOfTheListedGroups(t *testing.T) {
+	w := newWorld(t)
 	w.join("a", 1, "site")
 	w.addFramework("jobs", "metronome", acl.BuiltInPrincipal)
 	for _, id := range []string{"etl.load_1", "etl2.load_1"} {
@@ -41,9 +39,6 @@ func TestAllowFromAdmitsJobsOnceTheClusterHasTheDefault(t *testing.T) {
 		}
 	}
 	allow("/etl")
-	expect()
-	adopted = true
-	w.put(registry.VersionStore, "edition", 2)
 	expect("/etl/load")
 	allow("/etl2")
 	expect("/etl2/load")

@@ -24,9 +24,6 @@ type Sources struct {
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 	Voters         func() []netmap.NodeID
-	IgnoresEgress  func(netmap.NodeID) bool // see backends.Host; may be nil
-	AllowsJobs     func() bool              // see backends.Catalog; may be nil
-	ExpiresVIPs    func() bool              // see idleVIPRetention; may be nil
 }
 
 // Builder maintains the network map during one leadership term. Events mark the tasks, nodes and definitions that they
@@ -148,7 +145,6 @@ func (b *Builder) Update(now time.Time, store func(map[string][]byte) error) (*S
 func (b *Builder) computeDelta(now time.Time) (d replica.Delta) {
 	if b.catalog.refresh(b.sources.Read) || b.latest == nil {
 		c := b.catalog.decode()
-		c.AllowsJobs = b.sources.AllowsJobs != nil && b.sources.AllowsJobs()
 		b.tasks.SetCatalog(c)
 		b.nodes.setPorts(&netmap.Map{Services: b.tasks.Services()}, tenant.NewDirectory(c.Groups, c.Grants))
 		groups := backends.Groups(c)

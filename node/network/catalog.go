@@ -21,7 +21,6 @@ import (
 // catalogPrefixes lists the stores that the map depends on, each with the prefix of the relevant keys.
 var catalogPrefixes = map[string]string{
 	services.Store: services.DefinitionKeyPrefix, exposed.Store: "", tenant.Store: "", acl.UsersStore: "",
-	registry.VersionStore: "", // for Sources.AllowsJobs
 }
 
 // input identifies a member, an agent or an entry of the replicated state. The zero value stands for all of them.

@@ -16,8 +16,6 @@ import (
 	"muster/node/network/rules"
 	"muster/offers/acl"
 	"muster/offers/mesos"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -132,10 +130,4 @@ func isLocal(ip netip.Addr) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip.AsSlice())
 	})
-}
-
-// predatesEgressRules is false while the node's release is unknown.
-func (f *Feature) predatesEgressRules(id netmap.NodeID) bool {
-	kind := f.cfg.Peers.SupportedKind(string(id))
-	return kind != 0 && registry.FormatOfKind(kind) < gate.V5
 }

@@ -49,10 +49,6 @@ type Config struct {
 	ACLs    *acl.Rules
 	Locator link.LeaderLocator
 	Agent   interface{ State() *state.Agent }
-	// AllowsJobs reports whether the cluster has the default versions.AllowedJobs.
-	AllowsJobs func() bool
-	// ExpiresVIPs reports whether the cluster has the default versions.ExpireIdleVIPs.
-	ExpiresVIPs func() bool
 	// SyncCertificates exchanges an ingress node's certificates with the leader.
 	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
 	Log              *slog.Logger
@@ -111,8 +107,7 @@ func New(cfg Config) (*Feature, error) {
 		return nil, err
 	}
 	f.leader = NewLeader(Cluster{
-		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters, IgnoresEgress: f.predatesEgressRules,
-		AllowsJobs: cfg.AllowsJobs, ExpiresVIPs: cfg.ExpiresVIPs,
+		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters,
 		MachineAddress: func(id netmap.NodeID) netip.Addr {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)

@@ -7,9 +7,8 @@ import (
 	"muster/node/network/ipam"
 )
 
-func TestIdleVIPExpiresOnceTheClusterHasTheDefault(t *testing.T) {
-	w, adopted := newWorld(t), false
-	w.builder.sources.ExpiresVIPs = func() bool { return adopted }
+func TestIdleVIPExpires(t *testing.T) {
+	w := newWorld(t)
 	expect := func(want int) {
 		t.Helper()
 		w.builder.Recheck()
@@ -24,7 +23,5 @@ func TestIdleVIPExpiresOnceTheClusterHasTheDefault(t *testing.T) {
 		expect(i + 1)
 		w.now = w.now.Add(idleVIPRetention/2 + time.Hour)
 	}
-	expect(2)
-	adopted = true
 	expect(1)
 }

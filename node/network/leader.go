@@ -40,9 +40,6 @@ type Cluster struct {
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 	Voters         func() []netmap.NodeID
-	IgnoresEgress  func(netmap.NodeID) bool // see backends.Host; may be nil
-	AllowsJobs     func() bool              // see backends.Catalog; may be nil
-	ExpiresVIPs    func() bool              // see idleVIPRetention; may be nil
 }
 
 // Views provides the leader's view of the tasks.
@@ -133,7 +130,6 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 	c := l.cluster
 	sources := Sources{
 		Read: c.Terms.Read, MachineAddress: c.MachineAddress, RemoteIP: c.RemoteIP, Voters: c.Voters,
-		IgnoresEgress: c.IgnoresEgress, AllowsJobs: c.AllowsJobs, ExpiresVIPs: c.ExpiresVIPs,
 	}
 	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 	for {

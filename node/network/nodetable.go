@@ -303,7 +303,6 @@ func (t *nodeTable) updateHosts(id netmap.NodeID, m *member, changes *nodeChange
 
 func (t *nodeTable) hostOf(id netmap.NodeID, m *member, a *registry.Agent) backends.Host {
 	h := backends.Host{Node: id, Name: a.GetInfo().GetHostname(), Confined: t.addresses.IsConfined(id)}
-	h.IgnoresEgress = t.sources.IgnoresEgress != nil && t.sources.IgnoresEgress(id)
 	if n := t.entries[id]; n != nil {
 		h.Address, h.Blocks, h.Unreachable = n.Address(), n.Blocks, !isAdmitted(a)
 		return h

@@ -26,7 +26,7 @@ type request struct {
 	Report  *ipam.Report `json:"report,omitempty"`  // nil if the node does not take part in the network
 	Ingress bool         `json:"ingress,omitempty"` // ingress nodes need the services even if the network is unused
 	Digests []byte       `json:"digests,omitempty"` // digests of the node's map; set only in the first request
-	Part    *partRequest `json:"part,omitempty"`    // nil if the node needs the whole map; earlier releases ignore it
+	Part    *partRequest `json:"part,omitempty"`    // nil if the node needs the whole map
 
 	HasWhole bool `json:"has_whole,omitempty"` // the node has a version of the whole map; read only in the first request
 }

@@ -18,7 +18,7 @@ import (
 // would cache.
 const idleVIPLifetime = time.Hour
 
-// idleVIPRetention is how long an unused name keeps its VIP, if the cluster has the default versions.ExpireIdleVIPs.
+// idleVIPRetention is how long an unused name keeps its VIP.
 const idleVIPRetention = 14 * 24 * time.Hour
 
 // serviceTable holds the services of the map with their virtual IPs, but without their backends.
@@ -47,9 +47,8 @@ func (b *Builder) updateServices(now time.Time, stale *sets.Set[replica.BackendI
 	}
 	inUse := func(name string) bool { return next[name] != nil }
 	b.addresses.MarkIdle(inUse, now)
-	expires := b.sources.ExpiresVIPs != nil && b.sources.ExpiresVIPs()
 	for idle := range b.addresses.IdleVIPs() {
-		if expires && now.Sub(idle.Since) > idleVIPRetention {
+		if now.Sub(idle.Since) > idleVIPRetention {
 			b.addresses.ReleaseVIP(idle)
 		}
 		if strings.HasSuffix(idle.Name, netmap.VIPDomain) && now.Sub(idle.Since) < idleVIPLifetime && !inUse(idle.Name) {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 
-	"muster/isolate/network"
 	"muster/isolate/network/steer"
 	"muster/node/config"
 	"muster/node/network/dns/nameserver"
@@ -24,9 +23,8 @@ func openNames(cfg config.Config, clusterNetwork bool, log *slog.Logger) *namese
 		server, err := nameserver.NewServer(nameserver.Config{
 			Address: cfg.DefaultNameServer(), Explicit: at, ResolvConf: "/etc/resolv.conf",
 			AddressFile: cfg.NetworkDir() + ".dns.json", Containers: listContainers(cfg, log),
-			SharesNetwork:    !clusterNetwork && hasSharedNetwork(cfg, log),
-			LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
-			Dir:              cfg.ClusterNetworkDir(), ClusterNetwork: clusterNetwork, API: listenAddress(cfg.API),
+			SharesNetwork: !clusterNetwork && hasSharedNetwork(cfg, log),
+			Dir:           cfg.ClusterNetworkDir(), ClusterNetwork: clusterNetwork, API: listenAddress(cfg.API),
 			Steer: func(port uint16) (nameserver.Steering, error) { return steer.Open(port) },
 		}, log)
 		if err == nil {

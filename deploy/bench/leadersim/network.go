@@ -37,7 +37,6 @@ func (l *leader) startMap(previous *leader) {
 	unknown := func(netmap.NodeID) netip.Addr { return netip.Addr{} }
 	sources := network.Sources{
 		Read: func(f func(*registry.State)) { f(l.state) }, MachineAddress: unknown, RemoteIP: unknown, Voters: l.voters,
-		ExpiresVIPs: func() bool { return true },
 	}
 	l.charge(&l.cost.Map, func() {
 		var err error

@@ -27,7 +27,7 @@ func (r Route) IsMail() bool {
 	return r.Listen != 0 && (IsMailPort(int(r.Listen)) || IsMailPort(int(r.Port)))
 }
 
-// Only Kubernetes Ingresses have these routes. The proxies of earlier releases never match them.
+// Only Kubernetes Ingresses have these routes.
 const (
 	AnyHost   = "*" // as Route.Host, matches the hosts that have no other route
 	ExactPath = "=" // at the start of Route.Path, matches only the path that follows

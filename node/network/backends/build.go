@@ -22,7 +22,6 @@ type Catalog struct {
 	Kubernetes  []exposed.Service
 	Groups      tenant.Groups
 	Grants      acl.Grants
-	AllowsJobs  bool // allowFrom admits the jobs and frameworks of a group that is not isolated
 }
 
 // declaredServices returns the services that exist even without tasks, by name. They have no VIPs and no backends.

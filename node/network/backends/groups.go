@@ -97,7 +97,7 @@ func (t *Tracker) checkEgress(o *output, task *mesos.Task, framework *mesos.Fram
 	if group, _ := t.groups.Find(path); !group.LimitsEgress() {
 		return
 	}
-	if e, known := endpointOf(task, host); host.IgnoresEgress || known && !e.backend.Own {
+	if e, known := endpointOf(task, host); known && !e.backend.Own {
 		o.addProblem("%s%s on %.80s", diagnose.EgressNotEnforced, path, host.Name)
 	}
 }

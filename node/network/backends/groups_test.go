@@ -74,17 +74,11 @@ func TestComposeServicesOfTenantsAreMarked(t *testing.T) {
 
 func TestTasksWithoutTheirEgressRulesAreReported(t *testing.T) {
 	const bridged = `name:"muster" ip_addresses{ip_address:"10.213.0.7"}`
-	for _, c := range []struct {
-		network  string
-		outdated bool
-		problems int
-	}{{bridged, false, 0}, {bridged, true, 1}, {onHost, false, 1}} {
-		in := input(t, acl.BuiltInPrincipal, running("inside", c.network, hostPort))
-		host := in.Hosts["inside"]
-		host.IgnoresEgress = c.outdated
-		in.Hosts["inside"], in.Groups = host, tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}
-		if _, problems := build(in); len(problems) != c.problems {
-			t.Errorf("%+v: got %v", c, problems)
+	for network, want := range map[string]int{bridged: 0, onHost: 1} {
+		in := input(t, acl.BuiltInPrincipal, running("inside", network, hostPort))
+		in.Groups = tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}
+		if _, problems := build(in); len(problems) != want {
+			t.Errorf("%s: got %v, want %d problems", network, problems, want)
 		}
 	}
 }

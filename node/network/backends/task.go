@@ -24,9 +24,8 @@ type Host struct {
 	Address netip.Addr     // the node's cluster address, or its machine address if it is outside the network
 	Blocks  []netip.Prefix // the node's address blocks; empty if the node is outside the cluster network
 
-	Confined      bool // the addresses in its task statuses count only if they are in Blocks
-	Unreachable   bool // the leader has marked the agent unreachable
-	IgnoresEgress bool // its release cannot enforce egress rules
+	Confined    bool // the addresses in its task statuses count only if they are in Blocks
+	Unreachable bool // the leader has marked the agent unreachable
 	// SharesNetwork means that Address belongs to netmap.Map.SharedNode, which can reach this node's bridge directly.
 	SharesNetwork bool
 }

@@ -78,10 +78,7 @@ func (t *Tracker) SetCatalog(c Catalog) {
 		return a.Isolated == b.Isolated && a.LimitsEgress() == b.LimitsEgress()
 	}
 	declared := c.declaredServices()
-	var allowedJobs allowedPaths
-	if c.AllowsJobs {
-		allowedJobs = allowedBy(declared)
-	}
+	allowedJobs := allowedBy(declared)
 	if !maps.EqualFunc(t.groups, c.Groups, same) {
 		t.markAllStale()
 	} else if !maps.Equal(t.allowedJobs, allowedJobs) {

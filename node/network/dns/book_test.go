@@ -3,8 +3,6 @@ package dns
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -168,31 +166,6 @@ func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 		t.Errorf("/v1/axfr returned %+v (error %v), want the zone \"mesos\" with the leader's A record and the "+
 			"task's SRV record", zone, err)
 	}
-}
-
-func TestIndexesAreFetchedOnlyForUnlabelledTasks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		fetches, fails := 0, false
-		l := LookupCache{Log: slog.New(slog.DiscardHandler), Indexes: func(context.Context) (map[string]int, error) {
-			if fetches++; fails {
-				return nil, errors.New("no leader")
-			}
-			return map[string]int{"old": 3}, nil
-		}}
-		events := []string{framework("f", "marathon", ""), task("new", "db", 1, "RUNNING", indexed("0"))}
-		if l.InstanceIndexes(t.Context(), viewOf(t, events...)); fetches != 0 {
-			t.Error("InstanceIndexes() fetched indexes, want no fetch when every task has an index label")
-		}
-		v := viewOf(t, append(events, task("old", "db", 1, "RUNNING", ""))...)
-		for _, want := range []int{1, 1, 2, 2} {
-			if got := l.InstanceIndexes(t.Context(), v); got["old"] != 3 || fetches != want {
-				t.Errorf("InstanceIndexes() = %v after %d fetches, want index 3 for task \"old\" after %d fetches",
-					got, fetches, want)
-			}
-			fails = true
-			time.Sleep(lookupTTL / 2)
-		}
-	})
 }
 
 func TestFrameworkHostnamesAreResolvedOnce(t *testing.T) {

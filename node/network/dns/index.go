@@ -2,7 +2,6 @@ package dns
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -35,7 +34,7 @@ type bucket struct {
 	records atomic.Pointer[Records] // built on first use
 }
 
-// placedTask holds all inputs for building a task's records, except for Cluster.Indexes.
+// placedTask holds all inputs for building a task's records.
 type placedTask struct {
 	*mesos.Task
 	domain  string
@@ -86,7 +85,7 @@ func newIndex(c Cluster, previous *index) *index {
 			}
 		}
 	})
-	if previous != nil && maps.Equal(previous.cluster.Indexes, c.Indexes) {
+	if previous != nil {
 		for key, b := range x.buckets {
 			if old := previous.buckets[key]; old != nil && slices.Equal(old.tasks, b.tasks) {
 				b.records.Store(old.records.Load())

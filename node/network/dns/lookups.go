@@ -14,22 +14,18 @@ import (
 )
 
 const (
-	lookupTimeout     = time.Second // total timeout for the host name lookups, or the index lookups, of one refresh
+	lookupTimeout     = time.Second // total timeout for the host name lookups of one refresh
 	lookupTTL         = time.Minute
-	lookupRetry       = 2 * time.Second // retry interval for instance indexes that were missing
 	concurrentLookups = 16
 )
 
 // LookupCache fetches and caches the parts of a Cluster that are not in the leader's view. It is not safe for
 // concurrent use. A failed lookup leaves the previous result in place.
 type LookupCache struct {
-	Host    func(ctx context.Context, hostname string) ([]netip.Addr, error)
-	Indexes func(ctx context.Context) (map[string]int, error) // returns instance indexes by task ID
-	Log     *slog.Logger
+	Host func(ctx context.Context, hostname string) ([]netip.Addr, error)
+	Log  *slog.Logger
 
-	hosts          map[string]resolvedHost
-	indexes        map[string]int
-	indexesFetched time.Time
+	hosts map[string]resolvedHost
 }
 
 type resolvedHost struct {
@@ -87,35 +83,4 @@ func (l *LookupCache) resolve(ctx context.Context, name string) resolvedHost {
 		addrs[i] = a.Unmap()
 	}
 	return resolvedHost{addrs, time.Now()}
-}
-
-// InstanceIndexes returns the instance indexes of service tasks that lack the index label. Only earlier releases
-// started such tasks, so nothing is fetched once they are gone.
-func (l *LookupCache) InstanceIndexes(ctx context.Context, v *view.View) map[string]int {
-	needed, ttl := false, lookupTTL
-	for _, f := range v.Frameworks() {
-		if f.GetFrameworkInfo().GetName() != ServicesFramework {
-			continue
-		}
-		for _, t := range v.Tasks(f.GetFrameworkInfo().GetId().GetValue()) {
-			if _, labelled := labelledIndex(t); !labelled && fitnessOf(t) != unfit {
-				needed = true
-				if _, known := l.indexes[t.GetTaskId().GetValue()]; !known {
-					ttl = lookupRetry
-				}
-			}
-		}
-	}
-	if !needed || time.Since(l.indexesFetched) < ttl {
-		return l.indexes
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	if indexes, err := l.Indexes(ctx); err != nil {
-		l.Log.Debug("failed to fetch the indexes of service instances", "err", err)
-	} else {
-		l.indexes = indexes
-	}
-	l.indexesFetched = time.Now()
-	return l.indexes
 }

@@ -23,7 +23,6 @@ type Cluster struct {
 	AwaitedTasks []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
 	Machines     []Machine               // nodes that are alive
 	Down         []Machine               // unresponsive nodes, whose tasks may still be running
-	Indexes      map[string]int          // instance indexes by task ID, for service tasks without an index label
 	Hostnames    map[string][]netip.Addr // addresses of the frameworks' hostnames
 	NameServer   netip.Addr              // address at which this node serves DNS
 }

@@ -105,7 +105,6 @@ func example(t testing.TB) Cluster {
 		task("db.old", "db.shop", 2, "RUNNING", discovered("db.shop")+checked+status("")),
 		task("db.5", "db.shop", 2, "KILLING", discovered("db.shop")+indexed("5")+status("")),
 	)
-	c.Indexes = map[string]int{"db.old": 4}
 	c.Hostnames = map[string][]netip.Addr{"driver": {netip.MustParseAddr("10.0.0.9")}}
 	c.AwaitedTasks = viewOf(t, framework("f", "marathon", ""), task("awaited", "awaited", 2, "RUNNING", "")).Tasks()
 	return c
@@ -195,7 +194,6 @@ func TestInstancesHaveTheirOwnNames(t *testing.T) {
 		"A 1.db-shop.marathon.mesos":       "10.0.0.2", // unhealthy
 		"A 2.db-shop.marathon.mesos":       "10.0.0.2", // starting
 		"A 3.db-shop.marathon.mesos":       "NXDOMAIN", // the task is starting and has no address yet
-		"A 4.db-shop.marathon.mesos":       "10.0.0.2", // started by an earlier release
 		"A 5.db-shop.marathon.mesos":       "10.0.0.2", // stopping
 		"A 6.db-shop.marathon.mesos":       "NXDOMAIN",
 	})

@@ -2,7 +2,6 @@ package dns
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"maps"
 	"sync"
@@ -21,8 +20,7 @@ type Voters interface {
 	BuildsRecords() bool
 	// Self describes this node. It does not block.
 	Self() Client
-	// Lookup requests the entry of a canonical name from a voter. It returns errors.ErrUnsupported if the voters run a
-	// release that does not serve entries.
+	// Lookup requests the entry of a canonical name from a voter.
 	Lookup(ctx context.Context, name string, c Client) (record.Entry, error)
 }
 
@@ -90,10 +88,5 @@ func (r *Resolver) Snapshot() map[string]record.Entry {
 }
 
 func (r *Resolver) fetch(ctx context.Context, name string) (record.Entry, error) {
-	self := r.voters.Self()
-	e, err := r.voters.Lookup(ctx, name, self)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return r.book.Lookup(ctx, name, self)
-	}
-	return e, err
+	return r.voters.Lookup(ctx, name, r.voters.Self())
 }

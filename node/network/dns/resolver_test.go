@@ -22,10 +22,10 @@ import (
 
 // fakeVoters simulates the voters. It looks up entries in a real RecordCache and passes them through JSON encoding.
 type fakeVoters struct {
-	self      Client
-	book      atomic.Pointer[RecordCache] // nil if this node is a voter
-	down, old atomic.Bool
-	requests  atomic.Int32
+	self     Client
+	book     atomic.Pointer[RecordCache] // nil if this node is a voter
+	down     atomic.Bool
+	requests atomic.Int32
 }
 
 func (v *fakeVoters) BuildsRecords() bool { return v.book.Load() == nil }
@@ -33,9 +33,6 @@ func (v *fakeVoters) Self() Client        { return v.self }
 
 func (v *fakeVoters) Lookup(ctx context.Context, name string, c Client) (received record.Entry, err error) {
 	v.requests.Add(1)
-	if v.old.Load() {
-		return record.Entry{}, errors.ErrUnsupported
-	}
 	if v.down.Load() {
 		<-ctx.Done()
 		return record.Entry{}, ctx.Err()
@@ -173,14 +170,6 @@ func TestNewNameResolvesBeforeRecordsExpire(t *testing.T) {
 		w.voterSource.cluster = clusterOf(t, framework("f", "marathon", ""), task("new", "new", 2, "RUNNING", ""))
 		time.Sleep(missFreshFor)
 		w.expect("new.marathon.mesos", "10.0.0.2", 0)
-	})
-}
-
-func TestWorkerBuildsRecordsIfVotersAreOlder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := runWorker(t)
-		w.voters.old.Store(true)
-		w.expect("far.marathon.mesos", "172.30.0.3", 0)
 	})
 }
 

@@ -104,9 +104,6 @@ const wholeService = -1
 func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance group) {
 	name := cmp.Or(t.GetDiscovery().GetName(), t.GetName())
 	index, ok := labelledIndex(t)
-	if !ok && domain == ServicesFramework {
-		index, ok = b.cluster.Indexes[t.GetTaskId().GetValue()]
-	}
 	if !ok {
 		index = wholeService
 	}

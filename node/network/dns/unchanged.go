@@ -15,7 +15,7 @@ func sameRecords(a, b Cluster) bool {
 	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) &&
 		slices.Equal(a.AwaitedTasks, b.AwaitedTasks) &&
 		slices.Equal(a.Down, b.Down) && a.isRecovering() == b.isRecovering() &&
-		maps.Equal(a.Indexes, b.Indexes) && maps.EqualFunc(a.Hostnames, b.Hostnames, slices.Equal) &&
+		maps.EqualFunc(a.Hostnames, b.Hostnames, slices.Equal) &&
 		slices.EqualFunc(slices.Collect(a.View.TaskRuns()), slices.Collect(b.View.TaskRuns()), sameRun) &&
 		slices.EqualFunc(a.View.Frameworks(), b.View.Frameworks(), sameFramework) &&
 		slices.EqualFunc(a.View.Agents(), b.View.Agents(), sameAgent)

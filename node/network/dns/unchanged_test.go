@@ -34,7 +34,6 @@ func TestRecordsAreRebuiltOnlyIfTheirInputsChange(t *testing.T) {
 		"task's state":      {change: event(task("web.2", "Web", 2, "RUNNING", ""))},
 		"machine":           {change: func(c *Cluster) { c.Machines[1].Address = other }},
 		"awaited task":      {change: func(c *Cluster) { c.AwaitedTasks = nil }},
-		"index":             {change: func(c *Cluster) { c.Indexes = map[string]int{"db.old": 7} }},
 		"hostname":          {change: func(c *Cluster) { c.Hostnames = map[string][]netip.Addr{"driver": {other}} }},
 		"name server":       {change: func(c *Cluster) { c.NameServer = other }},
 	} {

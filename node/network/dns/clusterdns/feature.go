@@ -53,9 +53,6 @@ func (f *Feature) Routes() []feature.Route {
 	return append(f.MesosDNSRoutes(f.cfg.Version), feature.Route{
 		Pattern: "GET " + dnsEntryPath, Handle: feature.JSON(f.serveDNSEntry), At: feature.OnReceiver,
 		Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
-	}, feature.Route{
-		Pattern: "GET " + instanceIndexesPath, Handle: feature.JSON(f.storedInstanceIndexes), Protocol: feature.Services,
-		Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
 	})
 }
 

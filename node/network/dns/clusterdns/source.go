@@ -3,23 +3,17 @@ package clusterdns
 import (
 	"context"
 	"net"
-	"net/http"
 	"net/netip"
 	"strings"
 	"time"
 
 	"muster/node/apitypes/address"
-	"muster/node/feature"
-	"muster/node/frameworks/services"
 	"muster/node/netmap"
 	"muster/node/network/dns"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 )
-
-// instanceIndexesPath is the endpoint from which members fetch the instance index of each service task from the leader.
-const instanceIndexesPath = "/muster/v1/instance-indexes"
 
 // nameSource provides the state from which DNS records are built.
 type nameSource struct {
@@ -29,7 +23,7 @@ type nameSource struct {
 
 func (f *Feature) newNameSource() *nameSource {
 	return &nameSource{cfg: &f.cfg, lookups: dns.LookupCache{
-		Indexes: f.fetchInstanceIndexes, Log: f.cfg.Log,
+		Log: f.cfg.Log,
 		Host: func(ctx context.Context, hostname string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", hostname)
 		},
@@ -72,7 +66,7 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 			c.Down = append(c.Down, m)
 		}
 	}
-	c.Hostnames, c.Indexes = s.lookups.Hostnames(ctx, v, byHostname), s.lookups.InstanceIndexes(ctx, v)
+	c.Hostnames = s.lookups.Hostnames(ctx, v, byHostname)
 	return c, nil
 }
 
@@ -91,21 +85,4 @@ func plausibleAddress(d directory.Node, own netip.Addr, ranges netmap.Ranges) ne
 		return netip.Addr{}
 	}
 	return ip
-}
-
-// storedInstanceIndexes returns the index of each service task by its ID.
-func (f *Feature) storedInstanceIndexes(*http.Request) (any, error) {
-	var entries map[string][]byte
-	f.cfg.Terms.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
-	return services.InstanceIndexes(entries), nil
-}
-
-// fetchInstanceIndexes queries the leader, because workers have no replicated state. A lookup does not wait for an
-// election.
-func (f *Feature) fetchInstanceIndexes(ctx context.Context) (map[string]int, error) {
-	if l := f.cfg.Peers.Leadership().Leader; l == "" || f.cfg.Peers.Unresponsive(l) {
-		return nil, feature.ErrNoLeader
-	}
-	request := feature.Request{Method: http.MethodGet, Path: instanceIndexesPath}
-	return feature.Call[map[string]int](ctx, f.cfg.Client, request, nil)
 }

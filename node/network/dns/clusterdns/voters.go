@@ -73,7 +73,7 @@ func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (rec
 	err := errNoVoter
 	for _, voter := range v.candidates() {
 		var e record.Entry
-		if e, err = v.request(ctx, voter, name, c); err == nil && !e.Leaderless && v.canLocalize(e) {
+		if e, err = v.request(ctx, voter, name, c); err == nil && !e.Leaderless {
 			return e, nil
 		}
 		v.preferred.Store(rand.Uint32())
@@ -85,12 +85,6 @@ func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (rec
 		return *newest, nil
 	}
 	return record.Entry{}, err
-}
-
-// canLocalize reports whether this node can choose site-specific addresses from an entry. A node in the cluster network
-// cannot do so with an entry from a voter of an earlier release.
-func (v *nameVoters) canLocalize(e record.Entry) bool {
-	return e.Locations != nil || v.cfg.Map().Local() == nil
 }
 
 // candidates returns the responsive voters in the order in which to query them. The leader comes last, to keep load off
@@ -120,9 +114,6 @@ func (v *nameVoters) request(ctx context.Context, to directory.Node, name string
 	}
 	request := feature.Request{Method: http.MethodGet, Path: dnsEntryPath + "?" + query.Encode(), Peer: string(to.Peer)}
 	e, err := feature.Call[record.Entry](ctx, v.cfg.Client, request, nil)
-	if feature.Status(err) == http.StatusNotFound { // the member runs an earlier release
-		err = errors.ErrUnsupported
-	}
 	if err != nil {
 		return e, fmt.Errorf("node %s: %w", to.Name, err)
 	}

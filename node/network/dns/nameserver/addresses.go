@@ -63,9 +63,8 @@ func (s *Server) openAddresses() error {
 	}
 	primary, secondary := s.cfg.defaultAddresses()
 	explicit := s.cfg.Explicit
-	// A LAN address adds a listener. It is also the address for tasks only if the node has started with it, because
-	// release 0.5.0 would then serve no other after a rollback.
-	added := explicit.IsValid() && !explicit.IsLoopback() && recorded.Current.IsLoopback()
+	// A LAN address only adds a listener, unless the default address is taken.
+	added := explicit.IsValid() && !explicit.IsLoopback()
 	if s.address = cmp.Or(explicit, primary); added && s.listenIfFree(primary) {
 		s.address = primary
 	}
@@ -75,7 +74,7 @@ func (s *Server) openAddresses() error {
 				"set dns to that address if muster should serve it", "address", s.cfg.Address, "dns", primary)
 		}
 	}
-	recorded.Current = cmp.Or(recorded.Current, primary) // an earlier release may have started tasks
+	recorded.Current = cmp.Or(recorded.Current, primary) // tasks may run although the record is missing
 	next := recorded.switchTo(s.address, s.cfg.Containers)
 	former := slices.SortedFunc(maps.Keys(next.Former), netip.Addr.Compare)
 	s.handler.update(func(to *sources) { to.Primary, to.Former = cmp.Or(explicit, primary), former })

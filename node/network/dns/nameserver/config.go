@@ -18,9 +18,6 @@ type Config struct {
 	Address    netip.Addr // default listen address, for which a local resolver takes priority; may be invalid
 	Explicit   netip.Addr // the address that the operator has set; may be invalid
 	ResolvConf string     // the machine's resolv.conf
-	// LegacyResolvConf is the resolv.conf that earlier releases gave to tasks. It lists muster's own address, followed
-	// by a copy of ResolvConf.
-	LegacyResolvConf string
 
 	AddressFile string   // stores the addresses that tasks were given; "" stores nothing
 	Containers  []string // IDs of the containers that earlier daemons have started
@@ -34,15 +31,10 @@ type Config struct {
 }
 
 // defaultAddresses returns the addresses to listen on without Explicit. The first is the name server address for tasks.
-// The optional second address serves the machine's own programs and tasks started by an earlier release.
+// The optional second address serves the machine's own programs.
 func (c Config) defaultAddresses() (primary, secondary netip.Addr) {
-	legacy := nameServers(c.LegacyResolvConf)
-	// An address in the machine's resolv.conf normally belongs to another resolver. The exception is an address that
-	// was listed there while muster was listening on it, which means that the operator has pointed the machine at
-	// muster.
-	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
 	switch {
-	case slices.Contains(nameServers(c.ResolvConf), c.Address) && !pointsAtUs:
+	case slices.Contains(nameServers(c.ResolvConf), c.Address): // it belongs to another resolver
 		return defaultAddress, netip.Addr{}
 	case c.Address == localhost:
 		// Do not give tasks the address 127.0.0.1, because another resolver may take it over while the tasks are still

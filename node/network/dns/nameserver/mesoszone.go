@@ -49,11 +49,11 @@ func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (recor
 	}
 	e, err := z.lookupLive(ctx, name, record.WarmWait)
 	current := err == nil && e.IsCurrent() && z.live.IsLive()
-	if current && e.Exists && e.Locations != nil {
+	if current && e.Exists {
 		return e, nil
 	}
-	// The map also takes precedence over a voter of an earlier release, whose addresses cannot be localized, and over a
-	// denial. After a restart of all daemons, the live records lack an agent's tasks until it has re-registered.
+	// The map also takes precedence over a denial. After a restart of all daemons, the live records lack an agent's
+	// tasks until it has re-registered.
 	if fromMap, known := x.mesosEntry(name); known && (fromMap.Exists || !current) {
 		fromMap.ValidFor = fallbackValidFor
 		return fromMap, nil

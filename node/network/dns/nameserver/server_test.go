@@ -62,9 +62,7 @@ func (f *fakeRecords) Lookup(ctx context.Context, name string) (record.Entry, er
 	if f.recovering.Load() {
 		e = record.Entry{Unconfirmed: true}
 	}
-	if e.ValidFor = time.Second; e.Locations == nil {
-		e.Locations = map[string][]record.Location{}
-	}
+	e.ValidFor = time.Second
 	return e, nil
 }
 
@@ -262,19 +260,17 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 
 func TestAddressesYieldToTheMachineResolver(t *testing.T) {
 	for name, c := range map[string]struct {
-		address, machine, legacy string
-		want                     string
+		address, machine string
+		want             string
 	}{
-		"default":            {"127.0.0.1", "10.0.0.1", "", "127.0.0.153 127.0.0.1"},
-		"local resolver":     {"127.0.0.1", "127.0.0.1 10.0.0.1", "", "127.0.0.153 invalid IP"},
-		"resolver added":     {"127.0.0.1", "127.0.0.1", "127.0.0.1 10.0.0.1", "127.0.0.153 invalid IP"},
-		"pointed at muster":  {"127.0.0.1", "127.0.0.1", "127.0.0.1 127.0.0.1", "127.0.0.153 127.0.0.1"},
-		"address of the API": {"127.0.0.2", "127.0.0.1", "", "127.0.0.2 invalid IP"},
-		"API on a resolver":  {"127.0.1.1", "127.0.1.1", "", "127.0.0.153 invalid IP"},
+		"default":            {"127.0.0.1", "10.0.0.1", "127.0.0.153 127.0.0.1"},
+		"local resolver":     {"127.0.0.1", "127.0.0.1 10.0.0.1", "127.0.0.153 invalid IP"},
+		"address of the API": {"127.0.0.2", "127.0.0.1", "127.0.0.2 invalid IP"},
+		"API on a resolver":  {"127.0.1.1", "127.0.1.1", "127.0.0.153 invalid IP"},
 	} {
 		cfg := Config{
 			Address:    ip(c.address),
-			ResolvConf: resolvConf(t, c.machine), LegacyResolvConf: resolvConf(t, c.legacy),
+			ResolvConf: resolvConf(t, c.machine),
 		}
 		if got := fmt.Sprint(cfg.defaultAddresses()); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)

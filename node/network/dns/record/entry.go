@@ -18,8 +18,8 @@ type Entry struct {
 	Pointer   string                  `json:"pointer,omitempty"` // the name in a PTR record
 
 	// Locations describes where the name's host and each SRV target run. Localize uses this to choose addresses for
-	// clients in the cluster network. Hosts with the same addresses for all clients are omitted. Locations is nil if
-	// the entry comes from a release that predates the cluster network.
+	// clients in the cluster network. Hosts with the same addresses for all clients are omitted. A node of 0.7.0
+	// distrusts an entry in which it is nil.
 	Locations map[string][]Location `json:"locations,omitzero"`
 
 	Age        time.Duration `json:"age_ns"`               // age of the records from which the entry was taken

@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// The values of the entries under holderKeys. Older releases ignore these values and seriesKey, which at worst makes
-// them order the certificates again. Neither therefore needs a newer format.
+// The values of the entries under holderKeys.
 const (
 	servingHolder  = "\x01" // an ingress node without ACME settings
 	orderingHolder = "\x02" // an ingress node with ACME settings

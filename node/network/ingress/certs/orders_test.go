@@ -199,14 +199,11 @@ func TestSyncerRenewsEarlyAndReportsRateLimit(t *testing.T) {
 	}
 }
 
-func TestOlderLeaderGetsNoScheduleAndCannotOverrideIt(t *testing.T) {
+func TestLeaderCannotOverrideADeferredOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSyncer(Config{
 			Dir: t.TempDir(), Map: func() (*netmap.Map, <-chan struct{}) { return &netmap.Map{}, nil },
-			Sync: func(_ context.Context, r Request) (Response, error) {
-				if data, err := json.Marshal(r); err != nil || strings.Contains(string(data), "schedule") {
-					t.Errorf("sent %s (%v)", data, err)
-				}
+			Sync: func(context.Context, Request) (Response, error) {
 				time.Sleep(time.Second)
 				return Response{Order: "a.test"}, nil
 			},

@@ -43,7 +43,6 @@ type Request struct {
 	CanOrder  bool              `json:"can_order,omitempty"` // the node is ready to order a certificate
 	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from the ACME CA, by host name
 
-	// Schedule may be sent only after a response with AcceptsSchedule, because older leaders reject unknown fields.
 	Schedule Schedule `json:"schedule,omitzero"`
 }
 
@@ -56,6 +55,7 @@ type Response struct {
 	AccountKey []byte  `json:"account_key,omitempty"`
 	Replaces   string  `json:"replaces,omitempty"` // ARI identifier of the certificate that Order renews
 
+	// AcceptsSchedule is true if the request has a Directory. Without it, a node of 0.7.0 sends no Schedule.
 	AcceptsSchedule bool `json:"accepts_schedule,omitempty"`
 }
 

@@ -54,14 +54,14 @@ type Syncer struct {
 	log *slog.Logger
 
 	// Owned by Run.
-	hosts                       map[string]route.CertificateSource
-	request                     Request // the next request to the leader; Files and Ordered are kept between requests
-	shared                      Bundle  // the certificates last received from the leader
-	written                     Bundle  // the certificates last written to disk
-	set                         *Set    // written, parsed
-	restricted, acceptsSchedule bool    // from the latest response
-	ordering                    bool
-	schedule                    *scheduleState
+	hosts      map[string]route.CertificateSource
+	request    Request // the next request to the leader; Files and Ordered are kept between requests
+	shared     Bundle  // the certificates last received from the leader
+	written    Bundle  // the certificates last written to disk
+	set        *Set    // written, parsed
+	restricted bool    // from the latest response
+	ordering   bool
+	schedule   *scheduleState
 
 	mu       sync.Mutex
 	status   []HostStatus
@@ -116,12 +116,12 @@ func (s *Syncer) Run(ctx context.Context) {
 			querying = false
 		case <-timer.C:
 			response := s.sync(ctx)
-			// A new or older leader does not know which hosts this node has deferred.
+			// A new leader does not know which hosts this node has deferred.
 			if response.Order != "" && !time.Now().Before(s.schedule.failures[response.Order].Retry) {
 				s.ordering = true
 				orders.Go(func() { results <- s.cfg.ACME.order(ctx, response) })
 			}
-			if due := s.schedule.dueQueries(s.hosts, s.set); len(due) > 0 && s.acceptsSchedule && !querying {
+			if due := s.schedule.dueQueries(s.hosts, s.set); len(due) > 0 && !querying {
 				querying = true
 				orders.Go(func() { renewals <- s.cfg.ACME.queryRenewals(ctx, due, s.log) })
 			}
@@ -186,7 +186,7 @@ func (s *Syncer) sync(ctx context.Context) Response {
 		problems = append(problems, fmt.Errorf("failed to save the times of the next ACME orders: %w", err))
 	}
 	s.request.CanOrder = !s.ordering && s.written.Thumbprint != "" && s.cfg.Listening()
-	if s.request.Schedule = (Schedule{}); s.acceptsSchedule {
+	if s.request.Directory != "" {
 		s.request.Schedule = s.schedule.report()
 	}
 	soon, cancel := context.WithTimeout(ctx, syncTimeout)
@@ -195,7 +195,7 @@ func (s *Syncer) sync(ctx context.Context) Response {
 	if ctx.Err() != nil {
 		return Response{}
 	}
-	if s.acceptsSchedule = response.AcceptsSchedule; err != nil {
+	if err != nil {
 		problems = append(problems, fmt.Errorf("failed to get the certificates from the leader: %w", err))
 	} else {
 		s.request.Have, s.request.Ordered, s.restricted = response.Digest, map[string]string{}, response.Restricted
