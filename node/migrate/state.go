@@ -23,6 +23,7 @@ var stateSteps = []stateStep{
 	{"job chains", listPendingSuccesses},
 	{"variable owners", recordVariableOwners},
 	{"compose projects", pinComposeNetworking},
+	{"idle virtual IPs", renewIdleVIPs},
 }
 
 // formatStep comes before all others, so that a release that would misread their results can no longer vote.
