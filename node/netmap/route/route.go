@@ -88,29 +88,15 @@ func (p Published) IsMail() bool {
 	return !p.UDP && (IsMailPort(int(p.Port)) || IsMailPort(int(p.Target)))
 }
 
-type publishedFields Published // without the methods
-
-// encodedPublished hides the target of a port with the PROXY protocol from releases that do not send the header. Their
-// nodes then refuse the port's connections. Otherwise a client could send a forged header through them.
-type encodedPublished struct {
-	publishedFields
-	ProxyTarget uint16 `json:"proxy_target,omitempty"`
-}
-
-// MarshalJSON implements json.Marshaler.
-func (p Published) MarshalJSON() ([]byte, error) {
-	e := encodedPublished{publishedFields: publishedFields(p)}
-	if p.ProxyProtocol != 0 {
-		e.Target, e.ProxyTarget = 0, p.Target
-	}
-	return json.Marshal(e)
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON also reads the form of a leader of 0.7.0, in which a port with the PROXY protocol has no Target.
 func (p *Published) UnmarshalJSON(data []byte) error {
-	var e encodedPublished
+	type fields Published // without the methods
+	var e struct {
+		fields
+		ProxyTarget uint16 `json:"proxy_target"`
+	}
 	err := json.Unmarshal(data, &e)
-	*p = Published(e.publishedFields)
+	*p = Published(e.fields)
 	p.Target = cmp.Or(e.ProxyTarget, e.Target)
 	return err
 }

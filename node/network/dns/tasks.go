@@ -101,7 +101,7 @@ type group struct {
 
 const wholeService = -1
 
-func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance group) {
+func groupsOf(t *mesos.Task) (service, instance group) {
 	name := cmp.Or(t.GetDiscovery().GetName(), t.GetName())
 	index, ok := labelledIndex(t)
 	if !ok {
@@ -123,7 +123,7 @@ func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
 func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framework) {
 	best := map[group]fitness{}
 	for _, t := range tasks {
-		service, instance := b.groupsOf(t, domain)
+		service, instance := groupsOf(t)
 		fit := b.rank(t)
 		best[service], best[instance] = max(best[service], fit), max(best[instance], fit)
 	}
@@ -132,7 +132,7 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 		if listing != nil {
 			out = &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue(), Records: make([]Record, 0, 16)}
 		}
-		service, instance := b.groupsOf(t, domain)
+		service, instance := groupsOf(t)
 		fit := b.rank(t)
 		for _, name := range TaskNames(t) {
 			if fit >= unresponsive && fit == best[service] {

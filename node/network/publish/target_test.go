@@ -137,10 +137,14 @@ func TestUDPFlowFollowsItsTarget(t *testing.T) {
 	}
 }
 
-func TestOlderReleasesCannotForwardWithoutTheProxyHeader(t *testing.T) {
-	port, decoded := route.Published{Port: 25, Target: 2525, ProxyProtocol: 2}, route.Published{}
-	data := must(json.Marshal(port))
-	if must(0, json.Unmarshal(data, &decoded)); decoded != port || !strings.Contains(string(data), `"target":0`) {
-		t.Errorf("%s was decoded as %+v", data, decoded)
+func TestPortWithTheProxyProtocolIsDecodedInBothForms(t *testing.T) {
+	port := route.Published{Port: 25, Target: 2525, ProxyProtocol: 2}
+	current := string(must(json.Marshal(port)))
+	for _, text := range []string{current, strings.Replace(current, `"target":2525`, `"target":0,"proxy_target":2525`, 1)} {
+		var decoded route.Published
+		must(0, json.Unmarshal([]byte(text), &decoded))
+		if decoded != port {
+			t.Errorf("%s was decoded as %+v", text, decoded)
+		}
 	}
 }

@@ -38,8 +38,8 @@ func TestRunningTasksKeepTheirNameServer(t *testing.T) {
 		},
 		"api moves":                      {{other, "", "", other, ""}, {"", "", "a", standard, "127.0.0.1 " + other}},
 		"dns frees 127.0.0.1":            {{"", "", "", standard, "127.0.0.1"}, {"", standard, "a", standard, ""}},
-		"dns is set with an upgrade":     {{"", lan, "a", lan, standard}},
-		"dns was set at the first start": {{"", lan, "", lan, ""}, {"", "", "a", standard, "127.0.0.1 " + lan}},
+		"dns moves without a record":     {{"", other, "a", other, standard}},
+		"dns was set at the first start": {{"", lan, "", standard, "127.0.0.1 " + lan}, {"", "", "a", standard, "127.0.0.1"}},
 	} {
 		dir := t.TempDir()
 		for i, c := range starts {

@@ -121,7 +121,7 @@ func (s *Syncer) Run(ctx context.Context) {
 				s.ordering = true
 				orders.Go(func() { results <- s.cfg.ACME.order(ctx, response) })
 			}
-			if due := s.schedule.dueQueries(s.hosts, s.set); len(due) > 0 && !querying {
+			if due := s.schedule.dueQueries(s.hosts, s.set); len(due) > 0 && s.cfg.ACME.Directory != "" && !querying {
 				querying = true
 				orders.Go(func() { renewals <- s.cfg.ACME.queryRenewals(ctx, due, s.log) })
 			}
