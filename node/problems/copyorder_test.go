@@ -34,7 +34,7 @@ func TestConflictsOfAProjectShareOneEntry(t *testing.T) {
 	}
 	f.assignApplications(&s)
 
-	if entries, _ := (List{Problems: f}).Entries(); len(entries) != 2 {
+	if entries, _ := (List{Groups: GroupProblems(f)}).Entries(); len(entries) != 2 {
 		t.Errorf("got %+v, want the project and the other difference", entries)
 	}
 }

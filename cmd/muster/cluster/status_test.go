@@ -39,7 +39,7 @@ func TestStatusListsNodesWhenProblemsAreUnavailable(t *testing.T) {
 
 func TestStatusQualifiesNoProblemsWithASinglePointOfFailure(t *testing.T) {
 	found := []problems.Problem{{Kind: problems.SinglePointOfFailure, Severity: problems.Info}}
-	list := problems.List{Problems: found, Counts: map[problems.Severity]int{problems.Info: 1}}
+	list := problems.List{Problems: found, Groups: problems.GroupProblems(found), Counts: map[problems.Severity]int{problems.Info: 1}}
 	var out strings.Builder
 	c := statusCommand()
 	c.SetOut(&out)
@@ -51,7 +51,7 @@ func TestStatusQualifiesNoProblemsWithASinglePointOfFailure(t *testing.T) {
 
 func TestStatusIntroducesNoticesAfterNoProblems(t *testing.T) {
 	for _, found := range [][]problems.Problem{nil, {{Severity: problems.Info, Summary: "Network problem on shop1"}}} {
-		list := problems.List{Problems: found, Counts: map[problems.Severity]int{problems.Info: len(found)}}
+		list := problems.List{Problems: found, Groups: problems.GroupProblems(found), Counts: map[problems.Severity]int{problems.Info: len(found)}}
 		var out strings.Builder
 		c := statusCommand()
 		c.SetOut(&out)

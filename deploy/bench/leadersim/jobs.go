@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	jobID         = "batch"
-	jobNodes      = 50 // with capacity for eight tasks each
-	minDeltaTasks = 32 // as in node/frameworks/builtin
+	jobID    = "batch"
+	jobNodes = 50 // with capacity for eight tasks each
 )
 
 // jobCore is the job scheduler, with its cluster.
@@ -32,9 +31,7 @@ func startJobs(c *cluster) (j *jobCore) {
 
 func newJobCore(l *leader) *jobCore {
 	s, err := jobs.New(l.seed(), nil, l.policy(jobs.Store))
-	if l.check(err) {
-		s.EnableDeltas(minDeltaTasks, func() bool { return true })
-	}
+	l.check(err)
 	return &jobCore{s, l.cluster}
 }
 

@@ -167,7 +167,7 @@ func TestObservedProblemsAreSortedBySeverity(t *testing.T) {
 	Observe(r.view, r.cfg.Members(), s)
 	var got []string
 	for _, p := range problems.Find(s) {
-		if p.Subject.Type != "cluster" {
+		if p.Subject.Type == "node" || p.Subject.Type == "task" {
 			got = append(got, p.Summary)
 		}
 	}

@@ -102,7 +102,7 @@ func example(t testing.TB) Cluster {
 		task("db.2", "db.shop", 2, "STARTING", discovered("db.shop")+indexed("2")),
 		task("db.3", "db.shop", 2, "STARTING", discovered("db.shop")+indexed("3")+
 			`container { network_infos { name: "x" } }`),
-		task("db.old", "db.shop", 2, "RUNNING", discovered("db.shop")+checked+status("")),
+		task("db.4", "db.shop", 2, "RUNNING", discovered("db.shop")+indexed("4")+checked+status("")),
 		task("db.5", "db.shop", 2, "KILLING", discovered("db.shop")+indexed("5")+status("")),
 	)
 	c.Hostnames = map[string][]netip.Addr{"driver": {netip.MustParseAddr("10.0.0.9")}}
@@ -194,6 +194,7 @@ func TestInstancesHaveTheirOwnNames(t *testing.T) {
 		"A 1.db-shop.marathon.mesos":       "10.0.0.2", // unhealthy
 		"A 2.db-shop.marathon.mesos":       "10.0.0.2", // starting
 		"A 3.db-shop.marathon.mesos":       "NXDOMAIN", // the task is starting and has no address yet
+		"A 4.db-shop.marathon.mesos":       "10.0.0.2", // not checked yet
 		"A 5.db-shop.marathon.mesos":       "10.0.0.2", // stopping
 		"A 6.db-shop.marathon.mesos":       "NXDOMAIN",
 	})

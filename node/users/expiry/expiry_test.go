@@ -124,7 +124,7 @@ func TestSuccessorOfJoinTokenHasTheSameOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "`muster token create --role worker --uses 0 --pool spot --label 'site=north' " +
+	const want = "`muster token create --role worker --uses 0 --pool spot --label site=north " +
 		"--temporary --remove-after 1m0s --ttl 30d`"
 	found := problems.Find(&problems.Snapshot{Time: day(25), Cluster: problems.Cluster{Tokens: tokens}})
 	if len(found) != 1 || !strings.Contains(found[0].Remedy, want) {

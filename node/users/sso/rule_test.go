@@ -7,7 +7,6 @@ import (
 	"testing"
 	"unicode"
 
-	"muster/node/feature"
 	"muster/offers/acl"
 )
 
