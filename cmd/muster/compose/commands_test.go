@@ -110,16 +110,6 @@ func TestUpDoesNotKillARunThatUsesAServicesVolume(t *testing.T) {
 	}
 }
 
-func TestStopRejectsAContainerWithAnUnmountedVolume(t *testing.T) {
-	for mount, safe := range map[string]bool{"/data": true, "/other": false} {
-		a := decodeApp(t, `{"labels":{"muster.compose.image-volumes":"/data"},
-			"container":{"docker":{"image":"db"},"volumes":[{"containerPath":"`+mount+`"}]}}`)
-		if err := checkVolumesMounted(t.Context(), nil, a); (err == nil) != safe {
-			t.Errorf("with %s: got %v", mount, err)
-		}
-	}
-}
-
 func TestContainersHaveDockersNamesAndStates(t *testing.T) {
 	a := decodeApp(t, `{"instances":3,"labels":{"muster.compose.project":"p","muster.compose.service":"a"},
 		"tasks":[{"id":"x","index":1,"state":"TASK_RUNNING"}],

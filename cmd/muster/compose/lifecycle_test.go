@@ -2,7 +2,6 @@ package compose
 
 import (
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -13,22 +12,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
-	"muster/node/frameworks/services/marathon"
 )
-
-func TestStopNamesBindMountsThatLoseChanges(t *testing.T) {
-	a := decodeApp(t, `{"exited":[{"taskId":"x"}],"container":{"volumes":[
-		{"containerPath":"/html","config":"bind.html","mode":"RW"},
-		{"containerPath":"/conf","config":"bind.conf","mode":"RO"},
-		{"containerPath":"/data","groupVolume":"compose/bind.data","mode":"RW"}]}}`)
-	var out strings.Builder
-	c := &cobra.Command{}
-	c.SetErr(&out)
-	err := checkReplaceable(c, nil, &deployed{services: []*marathon.App{a}})
-	if err != nil || !strings.Contains(out.String(), "changes to /html are discarded") {
-		t.Errorf("got %v and %q", err, &out)
-	}
-}
 
 func TestScaleRejectsGlobalService(t *testing.T) {
 	var a, b types.ServiceConfig

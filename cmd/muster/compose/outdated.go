@@ -48,3 +48,16 @@ func (u *update) checkOutdated() error {
 		"Volumes are kept. Copy out any other files that you need with `muster compose cp`, and then run `%s`",
 		strings.Join(names, ", "), command)
 }
+
+// checkKeepsFiles fails if stopping an outdated service would delete the files of a running container, because that was
+// started without a persistent writable layer. The container of a `run` is meant to be discarded.
+func (d *deployed) checkKeepsFiles() error {
+	for _, a := range d.outdated().services {
+		if a.Running > 0 && !keepsFiles(a) && a.Labels[replacedLabel] == "" {
+			return fmt.Errorf("stopping %s would delete its files outside volumes, because an earlier release has started "+
+				"its containers: copy out any that you need with `muster compose cp`, and then run `muster service scale "+
+				"%s 0` to stop it, or `muster compose up --force-recreate`", a.Labels[translate.ServiceLabel], a.ID)
+		}
+	}
+	return nil
+}

@@ -78,3 +78,27 @@ func TestUpdateReplacesOutdatedContainersOnlyOnRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestStopAndRestartRejectContainersThatWouldLoseTheirFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		labels, task string
+		rejected     bool
+	}{
+		"no layer":   {task: `{"id":"t"}`, rejected: true},
+		"layer":      {task: `{"id":"t","keepsFiles":true}`},
+		"of one run": {labels: `,"` + replacedLabel + `":"run-1"`, task: `{"id":"t"}`},
+	} {
+		fakeCluster(t).Handle("GET /v2/apps", respond(http.StatusOK, `{"apps":[{"id":"/p/db","tasksRunning":1,"tasks":[`+
+			c.task+`],"assessment":{},"labels":{"muster.compose.project":"p","muster.compose.service":"db"`+c.labels+`}}]}`))
+		commands := []string{"stop"}
+		if c.rejected {
+			commands = append(commands, "restart")
+		}
+		for _, command := range commands {
+			_, err := execute("-p", "p", command)
+			if (err != nil) != c.rejected || (c.rejected && !strings.Contains(err.Error(), "would delete its files")) {
+				t.Errorf("%s: %s: got %v", name, command, err)
+			}
+		}
+	}
+}

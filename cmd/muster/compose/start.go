@@ -54,7 +54,7 @@ func restartCommand(files *projectFiles) *cobra.Command {
 		if err := checkRestartsInPlace(s.deployed()); err != nil {
 			return err
 		}
-		if err := checkReplaceable(c, nodes, s.deployed()); err != nil {
+		if err := s.deployed().checkKeepsFiles(); err != nil {
 			return err
 		}
 		if !resolve.Selectors(c).IsZero() {

@@ -1,25 +1,16 @@
 package compose
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
-	"net/url"
-	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/serviceclient"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
@@ -89,7 +80,7 @@ func stopCommand(files *projectFiles) *cobra.Command {
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		s, err := newSelection(c, nodes, files, args)
 		if err == nil {
-			err = checkReplaceable(c, nodes, s.deployed())
+			err = s.deployed().checkKeepsFiles()
 		}
 		if err == nil {
 			err = cli.ApproveEffects(c, s.deployed().stopEffects()...)
@@ -112,77 +103,10 @@ A service stops on all nodes. For a single node, see "muster compose restart --n
 	return cli.MarkDestructive(c)
 }
 
-// checkReplaceable warns of the containers that lose their own files, because they have no persistent writable
-// layer. It fails if a VOLUME of an image may be among those files.
-func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error {
-	var names []string
-	for _, a := range d.services {
-		if keepsFiles(a) {
-			continue
-		}
-		name := a.Labels[translate.ServiceLabel]
-		if copies := writableCopies(a); copies != nil && a.Running+len(a.Exited) > 0 {
-			warnf(c, "%s: changes to %s are discarded, because each container has only a copy of the bind mount",
-				name, strings.Join(copies, ", "))
-		}
-		if a.Running == 0 {
-			if len(a.Exited) > 0 {
-				names = append(names, name)
-			}
-			continue
-		}
-		if err := checkVolumesMounted(c.Context(), nodes, a); err != nil {
-			return fmt.Errorf("stopping %s could delete data: %v; copy the files out, run `muster service scale %s 0`, "+
-				"and then `up`", name, err, a.ID)
-		}
-		names = append(names, name)
-	}
-	if names != nil {
-		warnf(c, "%s: files outside volumes are discarded, because the containers were started without a "+
-			"persistent layer", strings.Join(names, ", "))
-	}
-	return nil
-}
-
 // keepsFiles reports whether all of a service's containers have a persistent writable layer.
 func keepsFiles(a *marathon.App) bool {
 	return !slices.ContainsFunc(a.Exited, func(e *services.Exit) bool { return !e.KeepsFiles }) &&
 		(a.Running == 0 || !slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return !t.KeepsFiles }))
-}
-
-// writableCopies returns the mount points of the writable bind mounts that are configs.
-func writableCopies(a *marathon.App) (targets []string) {
-	if a.Container == nil {
-		return nil
-	}
-	for _, v := range a.Container.Volumes {
-		if v.Mode == "RW" && strings.HasPrefix(v.Config, translate.BindPrefix) {
-			targets = append(targets, v.ContainerPath)
-		}
-	}
-	return targets
-}
-
-// checkVolumesMounted fails unless each VOLUME of a running service's image has a mount.
-func checkVolumesMounted(ctx context.Context, nodes *client.Client, a *marathon.App) error {
-	image := apitypes.ImageVolumes{Volumes: translate.SplitLabel(a.Labels[translate.ImageVolumesLabel])}
-	if !translate.ImageWasInspected(a.Labels) {
-		view, err := resolve.Nodes(ctx, nodes)
-		at := slices.IndexFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.AgentID == (*a.Tasks)[0].SlaveID })
-		if at < 0 {
-			return cmp.Or(err, errUnavailable)
-		}
-		route := cli.NodePath(apitypes.ImageVolumesPath, string(view.Nodes[at].Peer), url.Values{"name": {a.Image()}})
-		if err := nodes.GetJSON(ctx, route, &image); err != nil {
-			return fmt.Errorf("cannot check whether its image has a VOLUME: %w", err)
-		}
-	}
-	for _, target := range image.Volumes {
-		if target != translate.NoImageVolumes && hasUnmountedVolume(a, path.Join("/", target)) {
-			return fmt.Errorf("its containers have no volume for the image's VOLUME %s", target)
-		}
-	}
-	return nil
 }
 
 // stop stops the runs of jobs, and replaces the definition of each service with one that has no instances.
