@@ -19,8 +19,8 @@ func listPendingSuccesses(s *registry.State) []*registry.Entry {
 		return nil
 	}
 	e := newJobEdits(s)
-	clocks, runs := decodeJobEntries[jobClock](e.stored, "clock/"), decodeJobHistories(e.stored)
-	for id, stored := range decodeJobEntries[struct{ Job jobDefinition }](e.stored, "job/") {
+	clocks, runs := decodeEntries[jobClock](e.stored, "clock/"), decodeJobHistories(e.stored)
+	for id, stored := range decodeEntries[struct{ Job jobDefinition }](e.stored, "job/") {
 		if len(stored.Job.Dependencies) < 2 {
 			continue
 		}
@@ -53,7 +53,7 @@ type jobHistories struct {
 
 func decodeJobHistories(entries map[string][]byte) jobHistories {
 	h := jobHistories{map[jobRunRef]jobRun{}, map[string]jobRunRef{}, map[string]map[jobRunRef]bool{}}
-	past := decodeJobEntries[jobRun](entries, "past/")
+	past := decodeEntries[jobRun](entries, "past/")
 	for _, path := range slices.Sorted(maps.Keys(past)) {
 		job, id, _ := strings.Cut(path, "/")
 		ref := jobRunRef{job, id}
@@ -62,7 +62,7 @@ func decodeJobHistories(entries map[string][]byte) jobHistories {
 			h.last[job] = ref
 		}
 	}
-	for _, runs := range []map[string]jobRun{past, decodeJobEntries[jobRun](entries, "run/")} {
+	for _, runs := range []map[string]jobRun{past, decodeEntries[jobRun](entries, "run/")} {
 		for _, r := range runs {
 			if h.used[r.Job] == nil {
 				h.used[r.Job] = map[jobRunRef]bool{}

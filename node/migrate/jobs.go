@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -46,47 +45,10 @@ type jobClock struct {
 	Pending []jobRunRef
 }
 
-// decodeJobEntries returns the decodable entries that have a prefix, by the rest of their keys.
-func decodeJobEntries[T any](entries map[string][]byte, prefix string) map[string]T {
-	all := map[string]T{}
-	for key, value := range entries {
-		var decoded T
-		if rest, ok := strings.CutPrefix(key, prefix); ok && json.Unmarshal(value, &decoded) == nil {
-			all[rest] = decoded
-		}
-	}
-	return all
-}
+// jobEdits has the parts of the steps for the jobs.
+type jobEdits struct{ entryEdits }
 
-// jobEdits collects the new values of the jobs' entries, by key. A nil value deletes its entry.
-type jobEdits struct {
-	stored, changed map[string][]byte
-}
-
-func newJobEdits(s *registry.State) jobEdits {
-	return jobEdits{stored: s.Entries(jobsStore), changed: map[string][]byte{}}
-}
-
-// set changes one field of an entry that has been decoded before, or creates the entry.
-func (e jobEdits) set(key, field string, value any) {
-	current, ok := e.changed[key]
-	if !ok {
-		current = e.stored[key]
-	}
-	fields := map[string]json.RawMessage{}
-	if current != nil && (json.Unmarshal(current, &fields) != nil || fields == nil) {
-		return
-	}
-	fields[field], _ = json.Marshal(value)   // the callers' values can be encoded
-	e.changed[key], _ = json.Marshal(fields) // likewise
-}
-
-func (e jobEdits) entries() (all []*registry.Entry) {
-	for _, key := range slices.Sorted(maps.Keys(e.changed)) {
-		all = append(all, put(jobsStore, key, e.changed[key]))
-	}
-	return all
-}
+func newJobEdits(s *registry.State) jobEdits { return jobEdits{newEntryEdits(s, jobsStore)} }
 
 // completeJobRecords fills in the fields and entries that the jobs' records have gained since 0.2.0.
 func completeJobRecords(s *registry.State) []*registry.Entry {
@@ -101,12 +63,12 @@ func completeJobRecords(s *registry.State) []*registry.Entry {
 // addOrders gives sequence numbers to the records of 0.2.0, which compared times. A later number is never below its
 // Unix time in nanoseconds.
 func (e jobEdits) addOrders() {
-	for id, clock := range decodeJobEntries[jobClock](e.stored, "clock/") {
+	for id, clock := range decodeEntries[jobClock](e.stored, "clock/") {
 		if clock.Order == 0 && !clock.Last.IsZero() {
 			e.set("clock/"+id, "order", clock.Last.UnixNano())
 		}
 	}
-	for path, r := range decodeJobEntries[jobRun](e.stored, "past/") {
+	for path, r := range decodeEntries[jobRun](e.stored, "past/") {
 		if r.Order == 0 && !r.Completed.IsZero() {
 			e.set("past/"+path, "order", r.Completed.UnixNano())
 		}
@@ -116,9 +78,9 @@ func (e jobEdits) addOrders() {
 // addItemCounts stores the number of items in the runs from before 0.5.0. A run in the history has no definition, so
 // only its tasks tell that number.
 func (e jobEdits) addItemCounts() {
-	jobs := decodeJobEntries[struct{ Job jobDefinition }](e.stored, "job/")
+	jobs := decodeEntries[struct{ Job jobDefinition }](e.stored, "job/")
 	for _, prefix := range []string{"run/", "past/"} {
-		for path, r := range decodeJobEntries[jobRun](e.stored, prefix) {
+		for path, r := range decodeEntries[jobRun](e.stored, prefix) {
 			if r.Count > 0 {
 				continue
 			}
@@ -142,12 +104,12 @@ func (e jobEdits) addVersions() {
 		Schedules json.RawMessage `json:"schedules,omitempty"`
 	}
 	newest := map[string]version{}
-	for path, v := range decodeJobEntries[version](e.stored, "version/") {
+	for path, v := range decodeEntries[version](e.stored, "version/") {
 		if id, _, _ := strings.Cut(path, "/"); v.Number > newest[id].Number {
 			newest[id] = v
 		}
 	}
-	for id, current := range decodeJobEntries[version](e.stored, "job/") {
+	for id, current := range decodeEntries[version](e.stored, "job/") {
 		last := newest[id]
 		if current.Job == nil || (sameValues(current.Job, last.Job) && sameValues(current.Schedules, last.Schedules)) {
 			continue
@@ -196,7 +158,7 @@ func withoutEmptyFields(value any) any {
 func (e jobEdits) deleteObsoleteDeltas() {
 	obsolete := map[string]bool{}
 	for _, prefix := range []string{"run/", "past/"} {
-		for path, r := range decodeJobEntries[jobRun](e.stored, prefix) {
+		for path, r := range decodeEntries[jobRun](e.stored, prefix) {
 			obsolete[strings.TrimPrefix(path, r.Job+"/")] = !r.Base
 		}
 	}

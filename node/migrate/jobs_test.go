@@ -1,36 +1,17 @@
 package migrate
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
-	"reflect"
-	"slices"
 	"testing"
 
 	"muster/offers/registry"
 )
 
-func jobEntries(values map[string]string) (entries []*registry.Entry) {
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		entries = append(entries, put(jobsStore, key, []byte(values[key])))
-	}
-	return entries
-}
+func jobEntries(values map[string]string) []*registry.Entry { return entriesOf(jobsStore, values) }
 
-// expectJobEntries compares some of the jobs' entries as JSON values. An empty text stands for no entry.
 func expectJobEntries(t *testing.T, s *registry.State, want map[string]string) {
 	t.Helper()
-	for key, text := range want {
-		var got, wanted any
-		stored := s.Entry(jobsStore, key)
-		if stored == nil && text == "" {
-			continue
-		}
-		if json.Unmarshal(stored, &got) != nil || json.Unmarshal([]byte(text), &wanted) != nil || !reflect.DeepEqual(got, wanted) {
-			t.Errorf("%s: got %s, want %s", key, stored, text)
-		}
-	}
+	expectEntries(t, s, jobsStore, want)
 }
 
 func TestJobRecordsGetOrdersAndCounts(t *testing.T) {

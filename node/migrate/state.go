@@ -22,6 +22,11 @@ var stateSteps = []stateStep{
 	{"job records", completeJobRecords},
 	{"job chains", listPendingSuccesses},
 	{"variable owners", recordVariableOwners},
+	{"service leftovers", deleteServiceLeftovers},
+	{"instance indexes", assignInstanceIndexes},
+	{"service versions", numberServiceVersions},
+	{"pod limits", pinSharedPodLimits},
+	{"backup results", splitBackupResults},
 	{"compose projects", pinComposeNetworking},
 	{"idle virtual IPs", renewIdleVIPs},
 }

@@ -73,7 +73,7 @@ func (a *App) taskFields() *App {
 	}
 	if t.Pod != nil {
 		pod := *t.Pod
-		pod.Executor, pod.LegacySharedCgroups, t.Pod = Amounts{}, new(pod.SharesCgroups()), &pod
+		pod.Executor, t.Pod = Amounts{}, &pod
 		t.CPUs, t.Mem, t.Disk, t.GPUs = 0, 0, 0, 0 // a pod's resource totals include the executor's resources
 	}
 	return &t

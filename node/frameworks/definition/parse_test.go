@@ -61,8 +61,8 @@ func TestPodFieldsAreKept(t *testing.T) {
 	if strings.Count(string(text), linux) != 2 || !strings.Contains(string(text), `"check":{"exec"`) {
 		t.Errorf("got %s", text)
 	}
-	if a.Pod.SharesCgroups() {
-		t.Error("SharesCgroups() = true for a new pod, want false")
+	if a.Pod.LegacySharedCgroups {
+		t.Error("LegacySharedCgroups = true for a new pod, want false")
 	}
 }
 
@@ -152,12 +152,12 @@ func TestStoredDefinitionsStayScalable(t *testing.T) {
 }
 
 func TestStoredPodsKeepSharingTheirLimits(t *testing.T) {
-	old := stored(t, podWith(`"user":"u"`), `"pod":{"legacySharedCgroups":null}`)
+	old := stored(t, podWith(`"user":"u"`), `"pod":{"legacySharedCgroups":true}`)
 	text, err := json.Marshal(old.PodForm())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again := mustParse(t, string(text)); !again.Pod.SharesCgroups() || !again.SameRunSpec(old) {
+	if again := mustParse(t, string(text)); !again.Pod.LegacySharedCgroups || !again.SameRunSpec(old) {
 		t.Errorf("the pod changed when its JSON was parsed again: %s", text)
 	}
 }

@@ -12,8 +12,9 @@ type Pod struct {
 	Volumes    []PodVolume    `json:"volumes,omitempty"`
 	Executor   Amounts        `json:"executorResources"`   // resources of the parent container
 	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty"` // applies to the parent container
-	// LegacySharedCgroups is nil in pods stored by releases that did not have the field. See SharesCgroups.
-	LegacySharedCgroups *bool `json:"legacySharedCgroups,omitempty"`
+	// LegacySharedCgroups gives all containers one memory and CPU limit. It is always stored, because 0.7.0 takes its
+	// absence for true.
+	LegacySharedCgroups bool `json:"legacySharedCgroups"`
 }
 
 // PodContainer is a container of a Pod.
@@ -153,14 +154,4 @@ func (p *Pod) Volume(name string) (PodVolume, bool) {
 		return p.Volumes[at], true
 	}
 	return PodVolume{}, false
-}
-
-// SharesCgroups reports whether all containers share one memory and CPU limit, instead of each having its own. Pods
-// stored by earlier releases keep the shared limit unless they set resource limits. Separate limits could cause OOM
-// kills after an upgrade.
-func (p *Pod) SharesCgroups() bool {
-	if p.LegacySharedCgroups != nil {
-		return *p.LegacySharedCgroups
-	}
-	return !slices.ContainsFunc(p.Containers, func(c PodContainer) bool { return c.ResourceLimits != nil })
 }

@@ -82,7 +82,7 @@ func PodOf(raw map[string]any) (*App, error) {
 		fillIn(c["resources"], Fields{"cpus": defaultCPUs, "mem": defaultMem})
 	}
 	defaults := defaultApp(hasVolume(fields["volumes"], "persistent"))
-	defaults.Pod = &Pod{Executor: defaultExecutorResources, LegacySharedCgroups: new(false)}
+	defaults.Pod = &Pod{Executor: defaultExecutorResources}
 	form := defaults.PodForm()
 	if err := convert(fields, &form); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (f PodForm) app() *App {
 		AcceptedResourceRoles: s.Placement.AcceptedResourceRoles, Pools: s.Placement.Pools,
 		Pod: &Pod{
 			Containers: f.Containers, Volumes: f.Volumes, Executor: f.ExecutorResources, LinuxInfo: f.LinuxInfo,
-			LegacySharedCgroups: &f.LegacySharedCgroups,
+			LegacySharedCgroups: f.LegacySharedCgroups,
 		},
 	}
 	for _, c := range s.Placement.Constraints {
@@ -129,7 +129,7 @@ func (a *App) PodForm() PodForm {
 		Standby:    a.Standby,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
 		SelfReplicating: a.SelfReplicating, CPUClass: a.CPUClass,
-		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
+		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.LegacySharedCgroups,
 	}
 	if f.Environment == nil {
 		f.Environment = map[string]Variable{}

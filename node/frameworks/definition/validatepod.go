@@ -67,7 +67,7 @@ func (a *App) validatePodContainer(path string, c PodContainer, v *violations) {
 	}
 	v.resources(path+"/resources", c.Resources, Amounts{CPUs: minAmount, Mem: minAmount})
 	v.limits(path+"/resourceLimits", c.ResourceLimits, c.Resources)
-	if c.ResourceLimits != nil && a.Pod.SharesCgroups() {
+	if c.ResourceLimits != nil && a.Pod.LegacySharedCgroups {
 		v.add(path+"/resourceLimits", "cannot be used together with legacySharedCgroups")
 	}
 	a.validateEnv(path+"/environment", c.Environment, v)

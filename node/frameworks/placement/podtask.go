@@ -81,7 +81,7 @@ func execCommand(e *definition.Exec, hasImage bool) *mesos.CommandInfo {
 func memberContainer(a *definition.App, c definition.PodContainer) *mesos.ContainerInfo {
 	linux := linuxInfo(c.LinuxInfo)
 	// The master requires the same share_cgroups value in all tasks of a group.
-	if !a.Pod.SharesCgroups() {
+	if !a.Pod.LegacySharedCgroups {
 		linux = cmp.Or(linux, &mesos.LinuxInfo{})
 		linux.ShareCgroups = proto.Bool(false)
 	}

@@ -85,13 +85,11 @@ func TestPodFieldsReachTheTasks(t *testing.T) {
 
 func TestPodContainersHaveTheirOwnLimits(t *testing.T) {
 	for _, c := range []struct {
-		id             string
-		legacy, shared bool // legacy is true for a pod stored by an earlier release
-	}{{"/pair", false, false}, {"/pair", true, false}, {"/single", false, false}, {"/single", true, true}} {
+		id     string
+		shared bool
+	}{{"/pair", false}, {"/single", false}, {"/single", true}} {
 		a, _ := launchSample(t, c.id)
-		if c.legacy {
-			a.Pod.LegacySharedCgroups = nil
-		}
+		a.Pod.LegacySharedCgroups = c.shared
 		operations, err := tryLaunch(a, sampleInstance(a))
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)

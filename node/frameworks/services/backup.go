@@ -213,7 +213,6 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	case step == protection.ScheduleRestarts:
 		bs.store(sv.id)
 	case step == protection.ScheduleFires:
-		r.Split = r.Split || bs.needsSplit(sv)
 		bs.retryNow(r)
 		bs.replaceResults(sv.id, r.NextRound(sv.Instances))
 		bs.store(sv.id)

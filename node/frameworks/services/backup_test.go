@@ -95,7 +95,7 @@ func TestBackupResultsHaveTheirOwnEntries(t *testing.T) {
 func TestReplacedBackupResultsAreStored(t *testing.T) {
 	w := newWorld(t)
 	w.s.backups.records["/db"] = &backupRecord{
-		Backups: protection.Backups{Split: true, Instances: map[int]*protection.BackupResult{0: {}, 1: {}}},
+		Backups: protection.Backups{Instances: map[int]*protection.BackupResult{0: {}, 1: {}}},
 	}
 	w.s.backups.replaceResults("/db", map[int]*protection.BackupResult{0: {Due: true}})
 	stored := map[string]string{"result/0/db": "{}", "result/1/db": "{}"}

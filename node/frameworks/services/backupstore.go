@@ -17,9 +17,6 @@ const (
 	resultKeys = "result/" // followed by the index and the service ID
 )
 
-// maxJointResults is how many results stay in their service's entry, which keeps small clusters able to downgrade.
-const maxJointResults = 4
-
 // backupRecord is a service's stored backups, with the state that a new leader computes again.
 type backupRecord struct {
 	protection.Backups
@@ -36,9 +33,8 @@ func (bs *backupSchedule) load(service string, value []byte) error {
 	if err := json.Unmarshal(value, r); err != nil {
 		return err
 	}
-	if bs.services[service] == nil && !r.Wiped { // an earlier release has deleted the service
-		bs.write(backupKeys+service, nil)
-		return nil
+	if bs.services[service] == nil && !r.Wiped {
+		return errNoService
 	}
 	bs.records[service] = r
 	bs.emit(Event{VolumeWork: true})
@@ -46,15 +42,11 @@ func (bs *backupSchedule) load(service string, value []byte) error {
 }
 
 func (bs *backupSchedule) store(service string) {
-	switch r := bs.records[service]; {
-	case r == nil:
-		bs.write(backupKeys+service, nil)
-	case r.Split:
-		header := *r
-		header.Instances = nil
-		bs.write(backupKeys+service, header)
-	default:
+	if r := bs.records[service]; r != nil {
+		r.Split = true
 		bs.write(backupKeys+service, r)
+	} else {
+		bs.write(backupKeys+service, nil)
 	}
 	bs.emit(Event{VolumeWork: true})
 }
@@ -74,11 +66,7 @@ func (bs *backupSchedule) loadResult(key string, value []byte) error {
 }
 
 func (bs *backupSchedule) storeResult(service string, index int) {
-	if r := bs.records[service]; r.Split {
-		bs.write(resultKey(service, index), r.Instances[index])
-	} else {
-		bs.store(service)
-	}
+	bs.write(resultKey(service, index), bs.records[service].Instances[index])
 }
 
 // result returns nil if an index has none.
@@ -95,11 +83,6 @@ func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*protecti
 	if r == nil || r.Wiped {
 		return
 	}
-	if !r.Split && bs.needsSplit(sv) {
-		r.Split = true
-		bs.replaceResults(sv.id, r.Instances)
-		bs.store(sv.id)
-	}
 	setKey(&r.Instances, index, cmp.Or(r.Instances[index], &protection.BackupResult{}))
 	edit(r.Instances[index])
 	delete(r.retries, index)
@@ -107,20 +90,13 @@ func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*protecti
 	bs.emit(Event{VolumeWork: true})
 }
 
-func (bs *backupSchedule) needsSplit(sv *Service) bool {
-	return len(sv.Instances) > maxJointResults
-}
-
-// replaceResults must be followed by store.
 func (bs *backupSchedule) replaceResults(service string, results map[int]*protection.BackupResult) {
 	r := bs.records[service]
-	if r.Split {
-		for index := range r.Instances {
-			bs.write(resultKey(service, index), nil)
-		}
-		for index, result := range results {
-			bs.write(resultKey(service, index), result)
-		}
+	for index := range r.Instances {
+		bs.write(resultKey(service, index), nil)
+	}
+	for index, result := range results {
+		bs.write(resultKey(service, index), result)
 	}
 	r.Instances = results
 }

@@ -129,7 +129,7 @@ func (sv *Service) retainsOtherWrites(m *protection.Move, live bool) bool {
 	switch i := sv.residentAt(m.Index); {
 	case m.Kind == protection.Recovery, m.Kind == protection.Attachment:
 		return true
-	case m.Successor == "": // an earlier release has stored the move
+	case m.Successor == "": // no other volumes are known to have replaced them
 		return false
 	case m.Kind == protection.Relocation: // its successor has all the writes, as long as that exists
 		return !live && sv.instance(m.Successor) == nil && !slices.ContainsFunc(sv.moves, func(later *protection.Move) bool {

@@ -144,7 +144,7 @@ func (g *dependencyGraph) levels(ids []string) map[string]int {
 		if seen {
 			return h
 		}
-		heights[v] = 0 // stop at a cycle; earlier releases could store cyclic dependencies
+		heights[v] = 0 // stop at a cycle; stored definitions may have one
 		for _, next := range g.successors(v) {
 			h = max(h, height(next))
 		}

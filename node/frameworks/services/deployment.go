@@ -318,10 +318,7 @@ func (u updater) removeEnded() bool {
 // current step, or is nil.
 func (s *Scheduler) adopt(d *Deployment, progress []byte) error {
 	if slices.ContainsFunc(d.Apps(), func(id string) bool { return s.services[id] == nil }) {
-		// The leader died after storing only a part of the deployment.
-		s.write(deploymentKeys+d.ID, nil)
-		s.write(progressKeys+d.ID, nil)
-		return nil
+		return errNoService
 	}
 	if progress != nil {
 		var current int

@@ -32,16 +32,16 @@ type emptyStart struct {
 	NewHost  string    `json:"newHost,omitempty"` // "" until an instance has started empty
 }
 
-func (s *state) loadEmptyStart(key string, value []byte) error {
+func (s *state) loadEmptyStart(value []byte) error {
 	var e emptyStart
 	if err := json.Unmarshal(value, &e); err != nil {
 		return err
 	}
-	if sv := s.services[placement.ServiceOf(e.Instance)]; sv != nil {
-		setKey(&sv.emptyStarts, e.Instance, e)
-	} else { // an earlier release has deleted the service
-		s.write(key, nil)
+	sv := s.services[placement.ServiceOf(e.Instance)]
+	if sv == nil {
+		return errNoService
 	}
+	setKey(&sv.emptyStarts, e.Instance, e)
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"maps"
 	"strings"
 	"testing"
 
@@ -16,28 +15,6 @@ func TestNewFieldsHaveAReleaseTag(t *testing.T) {
 	gatetest.CheckTags(t, definition.PodForm{}, serviceRecord{}, versionRecord{}, backupRecord{},
 		emptyStart{}, groupVolumeCopy{}, volumeRecord{},
 		Instance{}, protection.Move{}, Deployment{}, Group{}, past{})
-}
-
-const gatedDatabase = `"id":"/db","cmd":"x","container":{"volumes":[{"containerPath":"d","persistent":{"size":10}}]}`
-
-func TestLeaderWithoutIndexesDoesNotPermuteVolumes(t *testing.T) {
-	for name, history := range map[string][]string{
-		"restart":    {"is db#1 FAILED", "wait 1m", "offer a,b,c" + moveResources},
-		"scale down": {"shrink db#1 db#2", "is db#1 db#2 KILLED"},
-	} {
-		w := moveWorld{newWorld(t)}
-		w.steps(`run :: {"instances":3,`+gatedDatabase+`}`, "offer a,b,c"+moveResources, "is db#1 db#2 db#3 RUNNING")
-		w.steps(history...)
-		want := InstanceIndexes(w.entries)
-		w.downgrade()
-		out := w.steps("lead", "offer a,b,c"+moveResources)
-		if got := InstanceIndexes(w.entries); !maps.Equal(got, want) {
-			t.Errorf("%s: got the indexes %v, want %v", name, got, want)
-		}
-		if strings.Contains(out, "kill") || strings.Contains(out, "launch") {
-			t.Errorf("%s: instances were restarted:\n%s", name, out)
-		}
-	}
 }
 
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {

@@ -16,8 +16,8 @@ type namespace struct {
 }
 
 // Group holds the properties of a group. The members of a group are the services and groups whose IDs are nested under
-// the group's ID, as /shop/web is under /shop. A group that has members exists even without a stored Group, because
-// earlier releases stored only groups with properties.
+// the group's ID, as /shop/web is under /shop. A group that has members exists even without a stored Group, which it
+// may lack until the next change of a member.
 type Group struct {
 	Dependencies []string `json:"dependencies,omitempty"` // inherited by all members
 	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members must use the resource role named after the group
@@ -97,7 +97,7 @@ func (ns *namespace) groupChanges(u Update) (GroupChange, error) {
 	c := GroupChange{}
 	maps.Copy(c, u.Groups)
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
-		// Check only new services, because earlier releases allowed a service's ID to conflict with a group's.
+		// Check only new services, because a stored service may already have the ID of a group.
 		if u.Services[id] == nil || ns.App(id) != nil {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // maxGroupPath is the maximum length of a group ID in the tree, which also limits the tree's depth. Valid IDs are
-// shorter, but earlier releases stored IDs of any length.
+// shorter, but a stored service may have an ID of any length.
 const maxGroupPath = 255
 
 // Parent returns the ID of the group that contains a service or group. The parent of "/" is "/". For a very long ID,

@@ -112,7 +112,6 @@ func (sv *Service) unindex(i *Instance) {
 // task is killed.
 func (sv *Service) deleteInstance(i *Instance) {
 	sv.write(instanceKey(i), nil)
-	sv.deleteIndexCopy(i)
 	sv.recordPreviousAgent(i)
 	sv.unindex(i)
 }

@@ -109,16 +109,16 @@ func (sv *Service) addLayer(l *layer) {
 	sv.touch(sv.placedLayers.of[l])
 }
 
-func (s *Scheduler) loadLayer(key string, value []byte) error {
+func (s *Scheduler) loadLayer(value []byte) error {
 	l := &layer{}
 	if err := json.Unmarshal(value, l); err != nil {
 		return err
 	}
-	if sv := s.services[l.Service]; sv != nil {
-		sv.addLayer(l)
-	} else {
-		s.write(key, nil)
+	sv := s.services[l.Service]
+	if sv == nil {
+		return errNoService
 	}
+	sv.addLayer(l)
 	return nil
 }
 

@@ -10,8 +10,9 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
 )
+
+var errNoService = errors.New("its service does not exist")
 
 // load restores the state from the stored entries. An unreadable entry is left in the store and reported by Problems.
 // The other entries are loaded normally.
@@ -31,9 +32,7 @@ func (s *Scheduler) load(entries map[string][]byte) {
 			s.problems[key] = "failed to read the stored entry: " + err.Error()
 		}
 	}
-	s.loadIndexCopies(entries)
-	for id, sv := range s.services {
-		sv.assignIndexes()
+	for id := range s.services {
 		s.changed[id] = true
 	}
 }
@@ -81,7 +80,7 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		}
 		s.namespace.indexGroup(key[len(groupKeys):], &g)
 	case strings.HasPrefix(key, emptyStartKeys):
-		return s.loadEmptyStart(key, value)
+		return s.loadEmptyStart(value)
 	case strings.HasPrefix(key, awaitedKeys):
 		return s.loadAwaitedCopy(value)
 	case key == recoveredKey:
@@ -91,7 +90,7 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 	case strings.HasPrefix(key, undeletedKeys):
 		return s.releases.loadUndeleted(key[len(undeletedKeys):], value)
 	case strings.HasPrefix(key, layerKeys):
-		return s.loadLayer(key, value)
+		return s.loadLayer(value)
 	case strings.HasPrefix(key, standbyKeys):
 		return s.standbys.load(value)
 	case strings.HasPrefix(key, moveKeys):
@@ -118,7 +117,7 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 }
 
 func (s *Scheduler) loadInstance(key string, value []byte) error {
-	i := &Instance{Index: instance.NoIndex}
+	i := &Instance{}
 	if err := json.Unmarshal(value, i); err != nil {
 		// If the unreadable instance belongs to a service with volumes, quarantine the service. Otherwise a replacement
 		// instance could start on an empty volume.
@@ -130,10 +129,10 @@ func (s *Scheduler) loadInstance(key string, value []byte) error {
 	switch sv := s.services[i.Service]; {
 	case i.Dormant && i.Wipe:
 		s.releases.add(i)
-	case sv != nil:
+	case sv == nil:
+		return errNoService
+	default:
 		sv.index(i)
-	case i.Vacant(): // an earlier release has deleted the instance's service
-		s.write(key, nil)
 	}
 	return nil
 }

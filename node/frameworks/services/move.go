@@ -112,11 +112,12 @@ func (mv *mover) load(value []byte) error {
 	if err := json.Unmarshal(value, m); err != nil {
 		return err
 	}
-	// An earlier release ignores moves. It may have deleted the service, or attached the volumes as orphans.
 	sv := mv.services[m.Service]
-	if sv == nil || m.Secondary != nil && (mv.instance(m.Secondary.ID()) != nil || mv.releases.byID[m.Secondary.ID()] != nil) {
-		mv.write(moveKeys+m.ID, nil)
-		return nil
+	if sv == nil {
+		return errNoService
+	}
+	if i := m.Secondary; i != nil && (mv.instance(i.ID()) != nil || mv.releases.byID[i.ID()] != nil) {
+		return fmt.Errorf("the volumes of %s have another record", i.ID()) // confirming the move would delete them
 	}
 	if m.Active() && m.Phase != protection.Reserving && m.Secondary == nil {
 		return fmt.Errorf("the move of %s has no volumes", m.Service)

@@ -8,8 +8,8 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// A stored definition can become unusable because validation has become stricter since an earlier release, or because
-// the cluster's settings have changed. The scheduler then quarantines the service: it starts and replaces no instances,
+// A stored definition can become unusable because validation has become stricter since it was stored, or because the
+// cluster's settings have changed. The scheduler then quarantines the service: it starts and replaces no instances,
 // but leaves running instances alone. A quarantined service can still be scaled down, corrected or deleted. Other
 // services are not affected.
 

@@ -148,7 +148,7 @@ func (rel *releases) handleStatus(status *mesos.TaskStatus) {
 	}
 }
 
-// releaseReservations releases the offered resources of wiped instances. It also completes earlier releases if the
+// releaseReservations releases the offered resources of wiped instances. It also completes pending releases if the
 // offers show that they succeeded.
 func (rel *releases) releaseReservations(now time.Time, b *placement.Batch) {
 	for _, o := range b.Offers() {

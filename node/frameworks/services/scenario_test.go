@@ -264,7 +264,7 @@ func (w *world) do(line string) {
 		w.handle(&scheduler.Event{
 			Type: scheduler.Event_INVERSE_OFFERS.Enum(), InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: []*mesos.InverseOffer{o}},
 		})
-	case "rewrite": // rewrite KEY :: OLD => NEW: edits a stored entry, as if an earlier release had written it
+	case "rewrite": // rewrite KEY :: OLD => NEW: edits a stored entry
 		old, edited, _ := strings.Cut(rest, " => ")
 		if !bytes.Contains(w.entries[words[1]], []byte(old)) {
 			w.t.Fatalf("%s does not contain %s: %s", words[1], old, w.entries[words[1]])
@@ -306,7 +306,7 @@ func (w *world) do(line string) {
 		if err != nil {
 			w.printf("%v", err)
 		}
-	case "orphan": // orphan TASK: deletes the stored instance, as earlier releases did
+	case "orphan": // orphan TASK: deletes the stored instance, so that its volumes are orphaned
 		delete(w.entries, instanceKeys+w.ids[words[1]])
 		w.lead()
 	case "lead": // simulates a failover

@@ -48,6 +48,7 @@ type parts struct {
 // Entries that cannot be read are reported by Problems, so the error is always nil.
 func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
 	st := newState(driver.New("marathon", Store, seed), policy)
+	st.driver.ObserveRecords(policy.ObserveRecord)
 	s := &Scheduler{state: st, dirtyDeployments: map[*Deployment]bool{}}
 	s.parts = parts{
 		namespace{state: st, groups: map[string]Group{}},

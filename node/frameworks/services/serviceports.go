@@ -166,8 +166,7 @@ func withOwnPorts(a *definition.App) *definition.App {
 }
 
 // keepPorts gives unassigned ports the numbers that they had in the previous definition. Ports are matched by name, and
-// then by position. An earlier release may have assigned the same number to several services in the change. In that
-// case only the first service keeps the number.
+// then by position. If several services in the change are stored with the same number, only the first keeps it.
 func (p *portAssigner) keepPorts(before, next *definition.App) {
 	old, ports, own := servicePorts(before), servicePorts(next), portSet(next)
 	keep := func(port servicePort, number int) {
@@ -218,8 +217,7 @@ func (p *portAssigner) assignFreePorts(before, next *definition.App) error {
 			*port.number, p.assigned[p.next] = p.next, true
 			continue
 		}
-		// An earlier release accepted this service without assigning a service port. Updates of the service must not
-		// fail because of that.
+		// The service is already stored without a service port, and its updates must not fail because of that.
 		if portSet(before)[0] {
 			return nil
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // These constants are the key prefixes of the stored entries. Each service, instance and deployment has its own entry,
-// to keep writes small. For compatibility, fields may be added to an entry but never removed.
+// to keep writes small. A change of their form needs a step in package migrate.
 const (
 	serviceKeys    = "service"   // followed by the service ID, which begins with a slash
 	instanceKeys   = "instance/" // followed by the task ID
@@ -55,9 +55,7 @@ type serviceRecord struct {
 	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty"`
 }
 
-// instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have a separate key
-// prefix, which hides them from earlier releases. If an earlier release became the leader during an upgrade, it would
-// wait for volumes that a placeholder does not have.
+// instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have their own prefix.
 func instanceKey(i *Instance) string {
 	if i.Vacant() {
 		return vacancyKeys + i.Task
@@ -69,7 +67,6 @@ func (s *state) write(key string, v any) { s.driver.Write(key, v) }
 
 func (s *state) storeInstance(i *Instance) {
 	s.write(instanceKey(i), i)
-	s.storeIndexCopy(i)
 	if s.tasks[i.Task] == i {
 		s.services[i.Service].locate(i)
 	}

@@ -34,11 +34,9 @@ type mark struct {
 	PulledUntil map[string]string `json:"pulledUntil,omitempty"`
 	// Abandoned means that another configuration replaced this version before it had passed all of its waves.
 	Abandoned bool `json:"abandoned,omitempty"`
-
-	unstored bool // an earlier release stored the version without a number
 }
 
-// versionRecord is a stored version. Earlier releases read it as a plain definition.
+// versionRecord is a stored version.
 type versionRecord struct {
 	*definition.App
 	mark
@@ -100,9 +98,6 @@ func (s *Scheduler) loadVersion(value []byte) error {
 		return err
 	}
 	if sv := s.services[r.ID]; sv != nil {
-		if last := sv.versionNumber(); r.Number <= last {
-			r.Number, r.unstored = last+1, true
-		}
 		sv.versions, sv.marks = append(sv.versions, r.App), append(sv.marks, r.mark)
 	}
 	return nil
@@ -118,12 +113,8 @@ func (sv *Service) storeVersion(images imageChoice) {
 		images = sv.marks[n].imageChoice
 	}
 	sv.versions = append(sv.versions, sv.App)
-	sv.marks = append(sv.marks, mark{Number: sv.versionNumber() + 1, imageChoice: images, unstored: true})
-	for n, m := range sv.marks { // all numbers must be stored before the oldest version is deleted
-		if m.unstored {
-			sv.writeVersion(n)
-		}
-	}
+	sv.marks = append(sv.marks, mark{Number: sv.versionNumber() + 1, imageChoice: images})
+	sv.writeVersion(len(sv.versions) - 1)
 	for len(sv.versions) > maxVersions {
 		sv.write(versionKey(sv.versions[0]), nil)
 		sv.versions, sv.marks = sv.versions[1:], sv.marks[1:]
@@ -131,7 +122,6 @@ func (sv *Service) storeVersion(images imageChoice) {
 }
 
 func (sv *Service) writeVersion(n int) {
-	sv.marks[n].unstored = false
 	sv.write(versionKey(sv.versions[n]), versionRecord{sv.versions[n], sv.marks[n]})
 }
 

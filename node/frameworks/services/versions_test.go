@@ -1,12 +1,9 @@
 package services
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
-
-	"muster/node/frameworks/definition"
 )
 
 func (w *world) expectHistory(want string) {
@@ -33,29 +30,11 @@ func TestVersionIsStableUnlessItCrashesAfterItsDeployment(t *testing.T) {
 	w.expectHistory("2:false 1:true")
 }
 
-func TestVersionsOfEarlierReleasesKeepTheirNumbersWhenPruned(t *testing.T) {
+func TestVersionsKeepTheirNumbersWhenPruned(t *testing.T) {
 	w := newWorld(t)
-	deploy := func(n int) {
+	for n := 1; n <= maxVersions+1; n++ {
 		w.play(fmt.Sprintf(`> run :: {"id":"/web","cmd":"v%d","instances":0}`, n))
 	}
-	for n := 1; n <= maxVersions; n++ {
-		deploy(n)
-	}
-	for key, value := range w.entries { // store the versions as an earlier release does
-		var a definition.App
-		if !strings.HasPrefix(key, versionKeys) {
-			continue
-		}
-		err := json.Unmarshal(value, &a)
-		if err == nil {
-			w.entries[key], err = json.Marshal(&a)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	w.lead()
-	deploy(maxVersions + 1)
 	w.lead()
 	history := w.s.History("/web")
 	for _, v := range history {

@@ -12,7 +12,7 @@ import (
 	"muster/offers/tenant"
 )
 
-// NoIndex stands for an index that is unknown, or that an earlier release did not store.
+// NoIndex stands for an index that is unknown, or for volumes that belong to no index.
 const NoIndex = -1
 
 // Instance is the stored record of one replica of a service and of the replica's latest task. Readers get copies.
@@ -80,7 +80,8 @@ type Instance struct {
 	// FailedRuns counts the failed commands of this configuration, if the definition has maxRestarts.
 	FailedRuns int `json:"failedRuns,omitempty"`
 
-	// Unpinned is set if the task's node ignores pinned digests. A Status also sets it for an earlier version without any.
+	// Unpinned means that the task runs by tag. A Status sets it for an earlier version without digests, and a stored
+	// value lasts until the task is replaced.
 	Unpinned bool `json:"unpinned,omitempty"`
 
 	Layer string `json:"layer,omitempty"` // ID of the persistent writable layer

@@ -52,7 +52,7 @@ func (a *API) app(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	owner, resource, name := subResource(id, "tasks", "versions", "restart")
-	if name != "" { // earlier releases accepted IDs such as /x/tasks/worker
+	if name != "" { // a stored service may have an ID such as /x/tasks/worker
 		if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
 			if s.App(id) != nil || r.Method == http.MethodPut {
 				resource = ""

@@ -51,7 +51,7 @@ func groupViewOf(r *http.Request, root string, st services.GroupStatus) *Group {
 	apps, pods, groups := groupEmbeds(r)
 	for _, one := range st.Services {
 		v := viewAt(services.Parent(one.App.ID))
-		v.Version = max(v.Version, one.App.Version) // earlier releases stored no versions of groups
+		v.Version = max(v.Version, one.App.Version) // a group may have no stored version
 		if one.App.Pod == nil && apps {
 			v.Apps = append(v.Apps, viewOf(one, e))
 		} else if one.App.Pod != nil && pods {

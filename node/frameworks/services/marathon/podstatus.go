@@ -118,7 +118,7 @@ func podStatusOf(st services.Status) PodStatus {
 		v.Message = fmt.Sprintf("%d to start", st.Waiting)
 	}
 	if f := st.LastFailure; f != nil {
-		started := cmp.Or(f.Started, f.Time) // earlier releases did not store the start time
+		started := cmp.Or(f.Started, f.Time) // a stored failure may lack the start time
 		v.Terminations = []Termination{{instanceID(f.Task), definition.Timestamp(started), definition.Timestamp(f.Time), f.Message}}
 	}
 	return v

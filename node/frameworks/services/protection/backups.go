@@ -14,8 +14,8 @@ import (
 type Backups struct {
 	Schedule  string                `json:"schedule"` // the schedule and time zone that Checked applies to
 	Checked   time.Time             `json:"checked"`  // all backups up to this time have been marked as due
-	Instances map[int]*BackupResult `json:"instances"`
-	// Split means that each of Instances has its own entry. Earlier releases expect them in this one.
+	Instances map[int]*BackupResult `json:"-"`        // by index; each has its own entry
+	// Split is always true. Without it, a leader of 0.7.0 would store Instances in this entry.
 	Split bool `json:"split,omitempty"`
 	// Searching is set until the existing backups of a new service have been listed.
 	Searching bool `json:"searching,omitempty"`

@@ -53,8 +53,8 @@ type Move struct {
 
 	// Secondary holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
 	Secondary *instance.Instance `json:"standby,omitempty"`
-	// Successor is the ID of the instance that replaced Secondary at the switch. It is empty if an earlier release stored
-	// the move last.
+	// Successor is the ID of the instance that replaced Secondary at the switch. It is empty before the switch, and
+	// in the records of some old moves, for which it cannot be derived.
 	Successor string `json:"successor,omitempty"`
 
 	Started  time.Time `json:"started"`

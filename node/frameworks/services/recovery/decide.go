@@ -50,7 +50,7 @@ func (r *State) Compare(f *Sighting, own, wiping *instance.Instance) Action {
 		if own.Agent != f.Agent {
 			return ChangeAgent
 		}
-	case f.InUse && f.Index == instance.NoIndex: // a task of a release without indexes
+	case f.InUse && f.Index == instance.NoIndex: // its task has no index label
 		f.Index = own.Index
 	}
 	return None
