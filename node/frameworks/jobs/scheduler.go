@@ -102,6 +102,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		},
 		volumes: volumeUsers{jobs: map[string]bool{}, changed: map[string]bool{}},
 	}
+	s.driver.ObserveRecords(policy.ObserveRecord)
 	s.load(entries)
 	s.loadUsage()
 	s.exchangeVolumes(true)

@@ -28,6 +28,8 @@ type Policy struct {
 
 	MinReadyTime time.Duration // the setting min_ready_time
 
+	ObserveRecord func(key string, record any) // lets the simulation check what a scheduler stores; may be nil
+
 	// The schedulers share these two, and write to them. A scheduler that runs without the other may leave them nil.
 	Ledger       *tenant.Ledger // the usage of the groups' quotas
 	GroupVolumes *GroupVolumes  // the locations and users of group volumes

@@ -9,7 +9,7 @@ import (
 
 func TestComposeHistories(t *testing.T) { playHistories(t, *histories/4, generateCompose) }
 
-const projectLabel = `"muster.compose.project":"shop"`
+const projectLabel = `"muster.compose.project":"shop","muster.compose.edition":"2"`
 
 // generateCompose returns a history of one service as `compose up` defines it, which keeps its writable layers.
 func generateCompose(seed uint64) scenario {

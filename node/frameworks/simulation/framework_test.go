@@ -132,6 +132,11 @@ func (f *framework) commit(b *batch) {
 	if f.leaderDies(b, "before-store") {
 		return
 	}
+	for _, e := range b.writes {
+		if e.Value != nil && f.w.upgrading && !f.w.checkedKeys[e.GetKey()] {
+			f.w.fail("new-field", "the %s scheduler has stored %s without showing it to Policy.ObserveRecord", f.store, e.GetKey())
+		}
+	}
 	f.write(b.writes...)
 	f.observe(b)
 	for _, do := range b.stored {

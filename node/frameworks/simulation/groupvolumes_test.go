@@ -390,7 +390,7 @@ func projectUnit(names ...string) (labels, volumes string) {
 		scopes = append(scopes, name+"=shared")
 		mounts = append(mounts, fmt.Sprintf(`{"containerPath":%q,"groupVolume":%q}`, name, path.Join("compose", name)))
 	}
-	return fmt.Sprintf(`"labels":{"muster.compose.project":"shop","muster.compose.node":"n1","muster.compose.volumes":%q}`,
+	return fmt.Sprintf(`"labels":{`+projectLabel+`,"muster.compose.node":"n1","muster.compose.volumes":%q}`,
 		strings.Join(scopes, ",")), strings.Join(mounts, ",")
 }
 

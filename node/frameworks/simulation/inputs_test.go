@@ -60,7 +60,7 @@ func (w *world) policy() placement.Policy {
 	return placement.Policy{
 		Cluster: w, Ledger: w.ledger, GroupVolumes: &w.groupVolumes, MinReadyTime: 10 * time.Second,
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
-		ReplaceLostVolumes: !w.waitsForLostVolumes(),
+		ReplaceLostVolumes: !w.waitsForLostVolumes(), ObserveRecord: w.checkRecord,
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // Earlier releases validated less, so the registry may hold definitions that are rejected today. The steps in this
-// file write such definitions directly, in the stored format of those releases, and then elect a new leader.
+// file write such definitions directly, as a migration leaves them, and then elect a new leader.
 
 const (
 	storedAppDefaults = `{"instances":1,"cpus":0.1,"mem":32,"disk":0,"gpus":0,"executor":"","role":"*",

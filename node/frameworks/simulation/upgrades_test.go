@@ -1,10 +1,15 @@
 package simulation
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/services"
+	"muster/node/migrate"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -37,6 +42,53 @@ func (w *world) RevocableWork() bool      { return true }
 func (w *world) BatchJobs() bool          { return true }
 
 func (w *world) finishUpgrade() { w.upgrading = false }
+
+// checkRecord checks that a leader of the previous release would know all fields of a record.
+func (w *world) checkRecord(key string, record any) {
+	if !w.upgrading {
+		return
+	}
+	w.checkedKeys[key] = true
+	if err := gate.Check(record); err != nil {
+		w.fail("new-field", "%s is stored during the upgrade: %v", key, err)
+	}
+}
+
+// checkMigration checks that an election would convert none of the records that the schedulers have written.
+func (w *world) checkMigration() {
+	state := w.registry.Clone()
+	// The cluster has had all defaults of 0.7.0. Its CA would tell that, but the simulation has none.
+	defaults := &registry.Entry{Store: new("version"), Key: new("edition"), Value: []byte("3")}
+	must(w, state.Apply(registry.UpdateEntriesOp(defaults)))
+	must(w, migrate.State(state, func(op *registry.Op) error {
+		for _, e := range op.UpdatedEntries() {
+			if e.GetStore() == services.Store || e.GetStore() == jobs.Store {
+				w.fail("migration", "an election would change %s of the %s from\n%s to\n%s", e.GetKey(), e.GetStore(),
+					w.registry.Entry(e.GetStore(), e.GetKey()), e.Value)
+			}
+		}
+		return nil
+	}, slog.New(slog.DiscardHandler)))
+}
+
+func TestNewFieldIsStoredOnlyAfterTheUpgrade(t *testing.T) {
+	record := struct {
+		Field int `since:"8"`
+	}{1}
+	w := newWorld(scenario{settings: []string{"upgrading"}}, nil)
+	store := func() (found *violation) {
+		defer func() { found, _ = recover().(*violation) }()
+		w.policy().ObserveRecord("key", record)
+		return nil
+	}
+	if found := store(); found == nil || found.invariant != "new-field" {
+		t.Errorf("got %v during the upgrade, want a violation", found)
+	}
+	w.finishUpgrade()
+	if found := store(); found != nil {
+		t.Error(found)
+	}
+}
 
 func TestUpgradeHistories(t *testing.T) { playHistories(t, *histories*2/5, generateUpgrade) }
 

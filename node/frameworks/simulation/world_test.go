@@ -78,8 +78,9 @@ type world struct {
 	groupLines   map[string]*groupLine // by the path that tasks mount
 	arranging    map[string]uint64     // the term in which each request is running
 
-	upgrading bool              // the cluster can still be rolled back
-	roles     map[string]string // the node roles in the certificates, by peer ID
+	checkedKeys map[string]bool   // see checkRecord
+	upgrading   bool              // the cluster can still be rolled back
+	roles       map[string]string // the node roles in the certificates, by peer ID
 
 	knownInstances map[string]bool // the instances with volumes in the last recovered state
 	unproven       map[string]bool // persistence IDs; see recordUnprovenVolumes
@@ -134,6 +135,9 @@ func play(sc scenario, trace io.Writer) (found *violation) {
 		if w.oracle != nil {
 			w.writeEverywhere()
 		}
+		if w.upgrading {
+			w.checkMigration()
+		}
 	}
 	w.advance(0)
 	w.finish()
@@ -147,7 +151,7 @@ func newWorld(sc scenario, trace io.Writer) *world {
 		moves: map[string]*moveModel{}, backingUp: map[string]uint64{}, peers: map[string]string{},
 		created: map[string]*volume{}, following: map[string]uint64{},
 		groupLines: map[string]*groupLine{}, arranging: map[string]uint64{},
-		inputs: newInputs(), upgrading: sc.has("upgrading"), roles: map[string]string{},
+		inputs: newInputs(), upgrading: sc.has("upgrading"), checkedKeys: map[string]bool{}, roles: map[string]string{},
 		userRestores: map[string]bool{}, restoresOnLoss: map[string]bool{}, restoreAttempts: map[string]bool{},
 	}
 	if !sc.has("unsecured") {

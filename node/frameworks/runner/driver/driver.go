@@ -37,6 +37,7 @@ type Driver struct {
 	evacuation evacuations
 	writes     map[string]*registry.Entry // pending writes; only the last write to each key is kept
 	calls      []*scheduler.Call
+	observe    func(key string, record any) // may be nil
 }
 
 // Problem describes a stored definition that the scheduler has quarantined because it cannot be run.
@@ -176,10 +177,16 @@ func (d *Driver) Decline(offer *mesos.OfferID) {
 	}})
 }
 
+// ObserveRecords makes Write pass each record to observe before it is encoded. observe may be nil.
+func (d *Driver) ObserveRecords(observe func(key string, record any)) { d.observe = observe }
+
 // Write queues a registry write of v as JSON. A nil v deletes the entry.
 func (d *Driver) Write(key string, v any) {
 	e := &registry.Entry{Store: &d.store, Key: &key}
 	if v != nil {
+		if d.observe != nil {
+			d.observe(key, v)
+		}
 		b, err := json.Marshal(v)
 		if err != nil {
 			panic(err) // schedulers store only their own types, which always encode
