@@ -3,7 +3,6 @@ package node
 import (
 	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
@@ -17,12 +16,4 @@ func (n *Node) loadVersion() (versions.Cluster, error) {
 // hasDefault returns a function that reports whether the cluster has a default by the time of the call.
 func (n *Node) hasDefault(d *versions.Default) func() bool {
 	return func() bool { return n.version.Has(d) }
-}
-
-// quorumFormat returns the newest format that the cluster may store now.
-func (n *Node) quorumFormat() gate.Format {
-	if n.quorum.UpgradeFinished() {
-		return gate.Current
-	}
-	return gate.Previous
 }

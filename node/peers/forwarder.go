@@ -11,7 +11,7 @@ import (
 	"muster/offers/acl"
 )
 
-// ServicesProtocol is the mesh protocol of leader.Services. HTTPProtocol is that of leader.Tell.
+// ServicesProtocol is the mesh protocol of feature.Services. HTTPProtocol is that of feature.Tell.
 const ServicesProtocol = "services/1"
 
 // MaxServicesConns limits the concurrent requests over ServicesProtocol.

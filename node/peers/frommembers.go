@@ -12,7 +12,7 @@ import (
 	"muster/offers/acl"
 )
 
-// principalHeader carries the client's authenticated principal in the protocol leader.Services.
+// principalHeader carries the client's authenticated principal in the protocol feature.Services.
 const principalHeader = "Muster-Principal"
 
 // ErrNotMember means that a peer has a certificate, but has been removed since it was issued.

@@ -2,5 +2,5 @@
 //
 // The leader gives each agent a signed receipt for its position in the Raft log. A receipt for a position that the log
 // lacks proves that committed writes were lost. The package then keeps that agent from registering, and requests the
-// recovery of package admin/recovery. It never changes a term, a task or a volume itself.
+// recovery of package membership/recovery. It never changes a term, a task or a volume itself.
 package rewind

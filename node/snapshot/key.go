@@ -22,8 +22,8 @@ type Key struct {
 	// literal is the key file's first line without any normalization. It is set only if it differs from the passphrase,
 	// and is used to decrypt older snapshots.
 	literal string
-	// foreign is true if the file holds a key in another format, or several lines. Earlier releases used the first line
-	// of such a file as a passphrase, so it still decrypts.
+	// foreign is true if the file holds a key in another format, or several lines. A stored snapshot may have the first
+	// line of such a file as its passphrase, so it still decrypts.
 	foreign bool
 }
 

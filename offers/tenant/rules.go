@@ -16,9 +16,6 @@ type Directory struct {
 	Settings Groups   `json:"settings"`
 	Tenants  []string `json:"tenants"` // sorted
 	Secured  bool     `json:"-"`       // the cluster is secured, so groups without settings are restricted too
-
-	SharesByGroup bool `json:"-"` // groups are the unit of fair sharing; see ShareOf
-	GroupTurns    bool `json:"-"` // a group's runs take turns, and its own role competes as the group
 }
 
 // NewDirectory returns the Directory of an unsecured cluster.

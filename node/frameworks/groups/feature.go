@@ -81,7 +81,6 @@ func (f *Feature) Directory() tenant.Directory {
 	f.mu.Unlock()
 	d := read()
 	d.Secured = f.cfg.Secured()
-	d.SharesByGroup, d.GroupTurns = true, true
 	return d
 }
 

@@ -168,7 +168,7 @@ func (w *world) expireImage(st step) {
 }
 
 func (w *world) Directory() tenant.Directory {
-	d := tenant.Directory{Secured: w.registry.Secured(), SharesByGroup: true, GroupTurns: true}
+	d := tenant.Directory{Secured: w.registry.Secured()}
 	if w.scenario.has("tenant") {
 		d.Tenants = []string{tenantGroup}
 		d.Settings = tenant.Groups{tenantGroup: {ID: tenantGroup, Quota: w.quota}}

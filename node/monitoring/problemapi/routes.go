@@ -95,7 +95,7 @@ func (m *Monitor) serveQuery(r *http.Request, q query) (any, error) {
 	return q.Filter.Select(&latest.Snapshot, latest.problems), nil
 }
 
-// getFromPeer is a remote.Get over the mesh.
+// getFromPeer is a problemclient.GetFunc over the mesh.
 func (m *Monitor) getFromPeer(ctx context.Context, peer, path string, into any) error {
 	body, err := m.cfg.Client.Send(ctx, feature.Request{Method: http.MethodGet, Path: path, Peer: peer}, nil)
 	if err != nil {

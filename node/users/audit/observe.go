@@ -22,7 +22,7 @@ import (
 // fields that identify the caller.
 //
 // The record is added when the response begins, so that a long session appears immediately, unless the route declares
-// leader.AuditAtEnd.
+// feature.AuditAtEnd.
 func Observe(rt *feature.Route, caller Record, add func(Record), h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, outcome := feature.WithOutcome(r.Context())

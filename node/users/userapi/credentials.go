@@ -42,7 +42,7 @@ func (f *Feature) credentialRoutes() []feature.Route {
 	}
 }
 
-// Caller identifies the sender of an authorized request on the leader. The protocol leader.Tell forwards the credentials
+// Caller identifies the sender of an authorized request on the leader. The protocol feature.Tell forwards the credentials
 // but no principal.
 func (f *Feature) Caller(r *http.Request) (users.Caller, error) {
 	token, callers := auth.APIToken(r), f.cfg.Callers

@@ -5,8 +5,8 @@
 // Flow control limits a burst of events to the speed at which the client reads. Without flow control, a framework that
 // reconciles 400,000 tasks would fill every queue on the path. The gateway's link, which other frameworks share, would
 // then be closed as too slow, and the same would happen on every retry. Gateways therefore report how many events each
-// client has read, and the leader sends at most Window unread events. Gateways of older versions do not report progress
-// and receive all events immediately.
+// client has read, and the leader sends at most Window unread events. A simulated gateway need not report progress, and
+// then receives all events immediately.
 //
 // For reconciliation, the outbox queues the query instead of the resulting status. The query is smaller, and the status
 // is up to date because it is computed when it is sent.
