@@ -261,11 +261,10 @@ func (n *Node) assembleApplications() (err error) {
 		Definitions:  func(ctx context.Context) (map[string]*definition.App, error) { return n.services.Definitions(ctx) },
 	})
 	if n.services, err = builtin.New(builtin.Config{
-		Shares:             n.master.Shares,
-		KubernetesBaseline: n.hasDefault(versions.KubernetesBaseline),
-		HasDefault:         n.version.Has,
-		AwaitedNodes:       n.rewinds.AwaitedNodes,
-		CheckTask:          precheck.Task,
+		Shares:       n.master.Shares,
+		HasDefault:   n.version.Has,
+		AwaitedNodes: n.rewinds.AwaitedNodes,
+		CheckTask:    precheck.Task,
 
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,

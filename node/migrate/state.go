@@ -29,6 +29,7 @@ var stateSteps = []stateStep{
 	{"backup results", splitBackupResults},
 	{"compose projects", pinComposeNetworking},
 	{"idle virtual IPs", renewIdleVIPs},
+	{"Kubernetes clusters", completeKubernetesClusters},
 }
 
 // formatStep comes before all others, so that a release that would misread their results can no longer vote.

@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -49,8 +48,8 @@ func createCommand() *cobra.Command {
 			return err
 		}
 		if def.MinNodes == nil && !st.Cluster.AllMachines {
-			output.Notef(c, "Nodes start only when pods need them. For a node on every machine, run `%s --min-nodes all` "+
-				"once all voters run this release.", t.commandLine("upgrade"))
+			output.Notef(c, "Nodes start only when pods need them. For a node on every machine, run `%s --min-nodes all`.",
+				t.commandLine("upgrade"))
 		}
 		var steps []string
 		if !cli.Waits(c) {
@@ -91,9 +90,5 @@ func createCommand() *cobra.Command {
 }
 
 func postCluster(c *cobra.Command, t target, def spec.CreateRequest, query string) error {
-	err := t.nodes.SendJSON(c.Context(), http.MethodPost, spec.Path+query, def, nil)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return errors.New("this node or the leader runs a release of muster without Kubernetes: upgrade all nodes")
-	}
-	return err
+	return t.nodes.SendJSON(c.Context(), http.MethodPost, spec.Path+query, def, nil)
 }

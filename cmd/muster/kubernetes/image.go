@@ -57,7 +57,7 @@ func (s *imageSource) addFlags(c *cobra.Command) {
 // Scripts pass the image to `upgrade --image`, which cannot skip a minor version.
 func (s *imageSource) keepEarlierDefault(c *cobra.Command, nodes *client.Client) error {
 	var list spec.List
-	if err := nodes.GetJSON(c.Context(), spec.Path, &list); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
+	if err := nodes.GetJSON(c.Context(), spec.Path, &list); err != nil {
 		return err
 	}
 	for _, st := range list.Clusters {

@@ -20,6 +20,7 @@ type settings struct {
 	mirrors  map[string]string
 	expose   []string
 	groups   map[string]string
+	baseline bool
 }
 
 func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
@@ -37,6 +38,8 @@ func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
 		"or any of load-balancers, node-ports and ingresses (a new cluster has all)")
 	f.StringToStringVar(&s.groups, "namespace", nil,
 		"`NAME=GROUP`: create the namespace NAME, and put it under the rules of a muster group (repeatable)")
+	f.BoolVar(&s.baseline, "baseline", defaults.Baseline,
+		"keep the namespaces without a group from privileged pods and from the images of groups")
 }
 
 // change returns the values of the flags that were given.
@@ -45,6 +48,7 @@ func (s *settings) change(c *cobra.Command) spec.Change {
 		Image: ifGiven(c, "image", s.image), MinNodes: s.minNodes.count, AllMachines: s.minNodes.all,
 		NodeIdleSeconds: ifGiven(c, "node-idle", s.nodeIdle.Seconds()), PublishedPort: ifGiven(c, "publish", s.port),
 		RegistryMirrors: s.mirrors, Expose: s.expose, Namespaces: s.groups,
+		Baseline: ifGiven(c, "baseline", s.baseline),
 	}
 }
 

@@ -69,6 +69,9 @@ func printSummary(out *output.Printer, st spec.Status) {
 		{"Volumes:", fmt.Sprint(st.Workload.Volumes)},
 		{"Exposed:", cmp.Or(strings.Join(st.Cluster.Expose, ", "), spec.ExposeNone)},
 	}
+	if !st.Cluster.Baseline {
+		rows = append(rows, []string{"Baseline:", "off"})
+	}
 	for _, name := range slices.Sorted(maps.Keys(st.Cluster.Namespaces)) {
 		rows = append(rows, []string{"Namespace:", name + " in group " + st.Cluster.Namespaces[name]})
 	}

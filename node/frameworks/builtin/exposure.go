@@ -11,7 +11,6 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
@@ -40,10 +39,6 @@ func (b *Schedulers) exposureEnvironment() exposure.Environment {
 	}
 	m, _ := b.cfg.Network.Map()
 	for id, n := range m.Nodes {
-		if n.Agent != "" && !n.Confined && b.cfg.Peers.SupportedKind(string(id)) != 0 &&
-			b.cfg.Peers.SupportedFormat(string(id)) < gate.V4 {
-			env.OutdatedNode = max(env.OutdatedNode, n.Name)
-		}
 		var labels map[string]string
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(string(id)).GetAssignment().GetLabels() })
 		machine, ok := exposureMachine(n, labels[b.cfg.IngressLabel])

@@ -19,9 +19,8 @@ func (b *Schedulers) newKubernetes() *clusters.Feature {
 	return clusters.New(clusters.Config{
 		ImageSupport: b.kubernetesImageSupport,
 		Services:     b.Services, Secrets: b.cfg.Secrets, NewController: b.newController,
-		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole, QuorumFormat: b.quorumFormat,
+		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole,
 		Network: b.cfg.Network.Map, Dial: new(net.Dialer).DialContext, Log: b.cfg.Log, Issue: b.cfg.Issue,
-		Baseline: b.cfg.KubernetesBaseline,
 	})
 }
 
@@ -37,6 +36,7 @@ func (b *Schedulers) newController(term *feature.Term, def spec.Cluster, access 
 			return b.kubernetesImageSupport(def, image).Allows(architecture)
 		},
 		Directory: b.Groups.Directory, Ledger: b.Groups.Ledger(), Network: b.cfg.Network.Map,
+		LacksDefaultLevel: access.LacksDefaultLevel,
 		AgentUsage: func(ctx context.Context, id string) (apitypes.UsageView, error) {
 			return getFromAgent[apitypes.UsageView](ctx, b, id, "/muster/v1/usage")
 		},

@@ -57,8 +57,6 @@ type Config struct {
 
 	Shares func() (allocator.Competitors, bool) // false if the master has not responded
 
-	KubernetesBaseline func() bool // see versions.KubernetesBaseline
-
 	OnServiceChange func(services.Change) // receives the changes that users request; may be nil
 
 	Mesh   *p2p.Mesh

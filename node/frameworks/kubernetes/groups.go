@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +42,29 @@ func (s *Scheduler) settingsOf(namespace string) *tenant.Settings {
 	return &settings
 }
 
+// imageProblems names the pods outside of the groups' namespaces that still use a group's image. They keep running, but
+// admission rejects their successors.
+func (s *Scheduler) imageProblems() (problems []string) {
+	rules := s.groups.directory().Rules(s.cluster.Group(), "")
+	if !s.cluster.Baseline || len(rules.Tenants) == 0 {
+		return nil
+	}
+	for _, p := range s.pods {
+		if p.Pod == nil || p.Namespace == "kube-system" || s.cluster.PathOf(p.Namespace) != "" {
+			continue
+		}
+		for _, image := range p.Images() {
+			if !rules.AllowsImage(image) {
+				problems = append(problems, fmt.Sprintf("pods in the namespace %s cannot be replaced, because %s is a group's "+
+					"image: run `muster kubernetes upgrade %s --namespace %[1]s=GROUP`, or use another image name",
+					p.Namespace, image, s.cluster.Name))
+			}
+		}
+	}
+	slices.Sort(problems)
+	return slices.Compact(problems)
+}
+
 // allowsPool reports whether the pod's group may use the pool of a node.
 func (p *pod) allowsPool(n *node) bool {
 	labels := n.offeredLabels
@@ -54,7 +78,7 @@ func (p *pod) allowsPool(n *node) bool {
 func quotaCost(request amount, limits string) tenant.Amounts {
 	finite := func(text string) float64 {
 		limit, err := strconv.ParseFloat(text, 64)
-		if err != nil || math.IsInf(limit, 0) { // a task of an earlier release has no limitsKey
+		if err != nil || math.IsInf(limit, 0) { // see syncSize for a task without a limitsKey
 			return 0
 		}
 		return limit

@@ -6,13 +6,13 @@ import (
 	"muster/node/frameworks/kubernetes/protocol"
 )
 
-// mirrorState is stored with a node. A leader of an earlier release ignores it, and replaces the node instead.
+// mirrorState is stored with a node.
 type mirrorState struct {
 	ReloadsMirrors     bool `json:"reloadsMirrors,omitempty"`     // the executor accepts Message.Mirrors
 	MirrorsUnconfirmed bool `json:"mirrorsUnconfirmed,omitempty"` // it may use other mirrors than node.Mirrors
 }
 
-// needsRestartForMirrors reports whether a node has other mirrors and an executor of an earlier release.
+// needsRestartForMirrors reports whether a node has other mirrors and an image that cannot reload them.
 func (s *Scheduler) needsRestartForMirrors(n *node) bool {
 	return !n.ReloadsMirrors && !maps.Equal(n.Mirrors, s.cluster.RegistryMirrors)
 }

@@ -51,7 +51,7 @@ func (p *pod) limitsDiffer(t *task) bool { return t.Limits != p.limitsKey() }
 // syncSize makes the running tasks of a pod match its requests and limits, and reports whether they do.
 func (s *Scheduler) syncSize(p *pod, n *node) (settled bool) {
 	for _, t := range p.tasks() {
-		if t.Limits == "" { // an earlier release launched it, and an upgrade must not replace every task
+		if t.Limits == "" { // only the pod can supply the limits that a record lacks
 			t.Limits = p.limitsKey()
 			s.driver.Write(taskKey+t.ID, t)
 		}

@@ -44,6 +44,7 @@ func (s *Scheduler) newExecutorInfo(n *node, a *agent) executorInfo {
 			Type: mesos.ContainerInfo_DOCKER.Enum(), Hostname: &n.Name,
 			Docker: &mesos.ContainerInfo_DockerInfo{
 				Image: &n.Image, Privileged: new(true), Network: mesos.ContainerInfo_DockerInfo_USER.Enum(),
+				// The oldest node images keep their state here, instead of in nodestate.MountPath.
 				Parameters: []*mesos.Parameter{{Key: new("volume"), Value: new("/var/lib/node")}},
 			},
 			NetworkInfos: []*mesos.NetworkInfo{{Name: new("muster"), Labels: label("muster.subnet", "true")}},

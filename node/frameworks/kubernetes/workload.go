@@ -66,7 +66,7 @@ func (s *Scheduler) problems() (problems []string) {
 				"the volume of claim %s cannot be deleted until node %s is offered again or declared gone", v.Claim, v.Node))
 		}
 	}
-	return slices.Concat(problems, s.pressureProblems(), s.allocationProblems(), s.storageProblems())
+	return slices.Concat(problems, s.pressureProblems(), s.allocationProblems(), s.storageProblems(), s.imageProblems())
 }
 
 func (s *Scheduler) nodeProblem(n *node) string {

@@ -17,7 +17,8 @@ const (
 	// DefaultEndOfLife is the date after which the minor release of DefaultVersion gets no fixes; see
 	// https://kubernetes.io/releases/.
 	DefaultEndOfLife = "2027-10-28"
-	// EarlierDefault was the default up to muster 0.5.0. A cluster cannot upgrade from it directly to DefaultVersion.
+	// EarlierDefault is the version that preceded DefaultVersion as the default. Kubernetes cannot skip the minor
+	// versions between them.
 	EarlierDefault = "v1.34.3"
 )
 

@@ -14,7 +14,6 @@ import (
 	"muster/node/feature"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/users"
-	"muster/offers/registry"
 )
 
 // Routes declares the API for Kubernetes clusters.
@@ -73,8 +72,7 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	}
 	def := spec.Change{MinNodes: request.MinNodes, AllMachines: request.AllMachines}.Apply(request.Cluster)
 	def.RegistryMirrors = request.RegistryMirrors // Apply drops empty URLs, which are invalid here
-	automatic := request.MinNodes == nil && request.AllMachines == nil
-	if automatic {
+	if request.MinNodes == nil && request.AllMachines == nil {
 		hosts, err := s.cfg.eligibleMachines(r.Context(), def)
 		if err != nil {
 			return nil, err
@@ -85,17 +83,17 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	if def.NodeImage != "" || def.Deleting {
 		return nil, fmt.Errorf("%w: nodeImage and deleting are read-only", errInvalid)
 	}
-	def.Expose, def.Baseline = s.initialExposure(def.Expose), def.Baseline || s.cfg.Baseline()
+	if len(def.Expose) == 0 {
+		def.Expose = []string{spec.ExposeAll}
+	}
 	auditNamespaces(r, def.Namespaces)
+	if !def.Baseline {
+		auditBaseline(r, false)
+	}
 	if def.NodeImage = def.Image; feature.IsDryRun(r) {
 		return def, s.checkNew(r.Context(), def)
 	}
-	err := s.create(def)
-	if automatic && errors.Is(err, registry.ErrTooNew) { // some voters run an earlier release
-		def.AllMachines = false
-		err = s.create(def)
-	}
-	return def, err
+	return def, s.create(def)
 }
 
 func (s *Supervisor) serveChange(r *http.Request) (any, error) {
@@ -104,6 +102,9 @@ func (s *Supervisor) serveChange(r *http.Request) (any, error) {
 		return nil, err
 	}
 	auditNamespaces(r, change.Namespaces)
+	if change.Baseline != nil {
+		auditBaseline(r, *change.Baseline)
+	}
 	return s.update(r.PathValue("name"), func(ctx context.Context, def *spec.Cluster) error {
 		if def.Deleting {
 			return fmt.Errorf("%w: the Kubernetes cluster %q is being deleted", errConflict, def.Name)
@@ -111,6 +112,10 @@ func (s *Supervisor) serveChange(r *http.Request) (any, error) {
 		*def = change.Apply(*def)
 		return s.checkDefinition(ctx, *def)
 	})
+}
+
+func auditBaseline(r *http.Request, on bool) {
+	feature.ReportChanged(r.Context(), fmt.Sprint("baseline=", on))
 }
 
 func auditNamespaces(r *http.Request, groups map[string]string) {

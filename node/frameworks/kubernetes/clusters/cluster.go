@@ -38,6 +38,8 @@ type cluster struct {
 	workloadRemoved atomic.Bool               // the controller has finished its part of the deletion
 	hadNodes        atomic.Pointer[time.Time] // when no node was last seen to be missing
 	problems        atomic.Value              // a []string, from the last check
+
+	lacksDefaultLevel atomic.Bool // see Access
 }
 
 // lastError holds the result of the latest attempt of a repeated operation.
@@ -67,8 +69,10 @@ func (s *Supervisor) newCluster(def spec.Cluster) *cluster {
 		DialTLSContext: c.dialAPIServer, ForceAttemptHTTP2: true,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 10 * time.Second},
 	}
-	c.controller = c.NewController(s.term, def,
-		Access{APIServer: c.apiServer, SignNode: c.signNode, CloseWatches: c.closeWatches})
+	c.controller = c.NewController(s.term, def, Access{
+		APIServer: c.apiServer, SignNode: c.signNode, CloseWatches: c.closeWatches,
+		LacksDefaultLevel: c.lacksDefaultLevel.Load,
+	})
 	return c
 }
 
@@ -89,10 +93,8 @@ func (c *cluster) run(ctx context.Context) {
 	defer cancel()
 	background.Go(func() { c.runController(ctx) })
 	background.Go(func() { c.connect(ctx, controlplane.Scheduler, c.serveExtender) })
-	if c.definition().Baseline { // in an earlier cluster, the registration would make Helm's metrics-server chart fail
-		background.Go(func() { c.connect(ctx, controlplane.API, c.serveMetrics) })
-		background.Go(func() { c.registerMetrics(ctx) })
-	}
+	background.Go(func() { c.connect(ctx, controlplane.API, c.serveMetrics) })
+	background.Go(func() { c.registerMetrics(ctx) })
 	background.Go(func() {
 		for backoff.Sleep(ctx, idleInterval) {
 			c.problems.Store(c.status(ctx).Problems)

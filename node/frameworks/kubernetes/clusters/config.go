@@ -16,7 +16,6 @@ import (
 	"muster/node/secrets/catalog"
 	"muster/node/users"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // Store is the registry store that holds the definitions of the clusters, by name.
@@ -35,9 +34,7 @@ type Config struct {
 	Log       *slog.Logger
 
 	ImageSupport func(def spec.Cluster, image string) placement.ImageSupport
-	QuorumFormat func() gate.Format
 	Issue        users.IssueFunc
-	Baseline     func() bool // see versions.KubernetesBaseline
 }
 
 // Agent is a muster node that runs tasks.
@@ -74,10 +71,12 @@ type Controller interface {
 	Workload(ctx context.Context) (spec.Workload, error)
 }
 
-// Access gives a Controller the use of its cluster's credentials.
+// Access gives a Controller the use of its cluster's credentials and control plane.
 type Access struct {
 	APIServer http.RoundTripper
 	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
 	// CloseWatches is a revocation.RestartFunc.
 	CloseWatches func(context.Context) (done bool, err error)
+	// LacksDefaultLevel reports whether the API server is known to have no default level of Pod Security.
+	LacksDefaultLevel func() bool
 }

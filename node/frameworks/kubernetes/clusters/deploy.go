@@ -3,6 +3,7 @@ package clusters
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,6 +24,8 @@ func (c *cluster) deploy(ctx context.Context, def spec.Cluster) (done bool, err 
 	var ready bool
 	if err := c.Services.Do(ctx, func(s *services.Scheduler, now time.Time) (err error) {
 		ready, err = deployServices(s, now, def)
+		api := s.App(controlplane.API.ID(def))
+		c.lacksDefaultLevel.Store(api != nil && !controlplane.ConfiguresPodSecurity(api))
 		return err
 	}); err != nil {
 		return false, fmt.Errorf("deploy the control plane: %w", err)
@@ -71,6 +74,8 @@ func deployServices(s *services.Scheduler, now time.Time, def spec.Cluster) (rea
 
 // pendingChanges returns new definitions for the services that are missing or outdated. Only the image, the published
 // port and selfReplicating are managed, so that administrators can resize an existing service and add backups.
+//
+// The default level of Pod Security is removed with the baseline, but never added: see package tenancy.
 func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, error) {
 	change := services.Change{}
 	for _, k := range controlplane.Components {
@@ -84,13 +89,15 @@ func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, e
 			change[want.ID] = want
 		case old.Image() != def.Image || !slices.Equal(old.Publish, want.Publish), want.SelfReplicating && !old.SelfReplicating:
 			change[want.ID] = updated(old, want)
+		case !def.Baseline && old.Env[controlplane.PodSecurityVariable].Value == "baseline":
+			change[want.ID] = withoutDefaultLevel(old)
 		}
 	}
 	return change, nil
 }
 
 // updated returns a copy of old with the managed fields of want. A new image restarts the service anyway, so the copy
-// then also gets the container parameters that an earlier release did not set.
+// then also gets the default container parameters if it has none.
 func updated(old, want *definition.App) *definition.App {
 	next := *old
 	next.Publish, next.SelfReplicating = want.Publish, old.SelfReplicating || want.SelfReplicating
@@ -102,6 +109,13 @@ func updated(old, want *definition.App) *definition.App {
 			docker.Parameters = want.Container.Docker.Parameters
 		}
 	}
+	return &next
+}
+
+func withoutDefaultLevel(api *definition.App) *definition.App {
+	next := *api
+	next.Env = maps.Clone(api.Env)
+	delete(next.Env, controlplane.PodSecurityVariable)
 	return &next
 }
 

@@ -2,10 +2,7 @@ package clusters
 
 import (
 	"net/http"
-	"strings"
 	"testing"
-
-	"muster/offers/registry"
 )
 
 func TestSmallClusterUsesAllMachinesUnlessANumberIsGiven(t *testing.T) {
@@ -20,17 +17,4 @@ func TestSmallClusterUsesAllMachinesUnlessANumberIsGiven(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAllMachinesIsNoDefaultWithOlderVoters(t *testing.T) {
-	runTest(t, func(h *harness) {
-		h.log.Before = func(op *registry.Op) error {
-			if strings.Contains(op.String(), "allMachines") {
-				return registry.ErrTooNew
-			}
-			return nil
-		}
-		h.request("POST", "", `{"image": "v1", "allMachines": true}`, http.StatusServiceUnavailable)
-		h.request("POST", "", `{"image": "v1"}`, http.StatusOK)
-	})
 }

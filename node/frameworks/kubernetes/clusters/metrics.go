@@ -19,16 +19,29 @@ const registerInterval = 30 * time.Second
 type metricsLinks struct {
 	count     atomic.Int32
 	connected chan struct{}
+	dialError lastError
 	failure   lastError // of the registration
 }
 
-// serveMetrics serves one instance of the API server. One with a node image of an earlier release never accepts.
+// warnings explains why a deployed cluster has no metrics API.
+func (m *metricsLinks) warnings() (warnings []string) {
+	if failure := m.dialError.String(); failure != "" && m.count.Load() == 0 {
+		warnings = append(warnings, "the leader cannot serve the metrics API: "+failure+
+			"; if that lasts, rebuild the node image with `muster kubernetes upgrade --version VERSION`")
+	}
+	if failure := m.failure.String(); failure != "" {
+		warnings = append(warnings, "the leader cannot register the metrics API: "+failure)
+	}
+	return warnings
+}
+
+// serveMetrics serves one instance of the API server.
 func (c *cluster) serveMetrics(ctx context.Context, instance netip.Addr) {
 	retry := backoff.Backoff{Min: busyInterval, Max: idleInterval}
 	for {
-		if conn, err := c.dialTLS(ctx, netip.AddrPortFrom(instance, extenderlink.Port), extenderlink.ServerName); err != nil {
-			c.Log.Debug("failed to connect to the metrics proxy", "err", err)
-		} else {
+		conn, err := c.dialTLS(ctx, netip.AddrPortFrom(instance, extenderlink.Port), extenderlink.ServerName)
+		c.metrics.dialError.set(err)
+		if err == nil {
 			c.metrics.count.Add(1)
 			backoff.Wake(c.metrics.connected)
 			extenderlink.Serve(ctx, conn, c.controller.Metrics())

@@ -74,8 +74,8 @@ func (c *cluster) status(ctx context.Context) spec.Status {
 	if st.Version != "" || st.Cluster.Deleting {
 		st.Problems = append(st.Problems, st.Workload.Problems...)
 	}
-	if failure := c.metrics.failure.String(); failure != "" && st.Deployed {
-		st.Workload.Warnings = append(st.Workload.Warnings, "the leader cannot register the metrics API: "+failure)
+	if st.Deployed {
+		st.Workload.Warnings = append(st.Workload.Warnings, c.metrics.warnings()...)
 	}
 	if st.State = stateOf(st); st.State == spec.Ready && !st.Deployed {
 		st.State = spec.Starting

@@ -13,7 +13,6 @@ import (
 	"muster/node/feature"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 var (
@@ -117,14 +116,6 @@ func (s *Supervisor) serialize(change func(context.Context) error) error {
 	case <-s.stopped:
 		return feature.ErrNotLeading
 	}
-}
-
-// initialExposure applies the default of a new cluster, unless some voters could not store it.
-func (s *Supervisor) initialExposure(requested []string) []string {
-	if len(requested) == 0 && s.cfg.QuorumFormat() >= gate.V4 {
-		return []string{spec.ExposeAll}
-	}
-	return requested
 }
 
 func (s *Supervisor) create(def spec.Cluster) error {

@@ -29,7 +29,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // harness holds the state that outlives a leader. Its tests run in virtual time.
@@ -42,7 +41,6 @@ type harness struct {
 	leader          *Feature
 	resign          func()
 	access          Access // of the latest controller
-	baseline        bool   // see Config.Baseline
 
 	services map[string]*netmap.Service // in the network of the next leader
 	dials    *table                     // has a key for each dialed address
@@ -89,11 +87,9 @@ func (h *harness) electLeader() {
 		Agents: func(context.Context) ([]Agent, error) {
 			return []Agent{{Info: agent, Machine: placement.MachineOf(agent)}}, nil
 		},
-		Network:      func() (*netmap.Map, <-chan struct{}) { return network, nil },
-		QuorumFormat: func() gate.Format { return gate.Current },
-		Baseline:     func() bool { return h.baseline },
-		Issue:        func(_ *http.Request, r users.IssueRequest) error { return r.Create(r.TTLSeconds) },
-		CheckRole:    placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
+		Network:   func() (*netmap.Map, <-chan struct{}) { return network, nil },
+		Issue:     func(_ *http.Request, r users.IssueRequest) error { return r.Create(r.TTLSeconds) },
+		CheckRole: placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
 	})
 	_, h.resign = featuretest.Terms(h.log).Begin(h.Context(), 1, h.leader)
 }
@@ -235,7 +231,7 @@ func TestUpgradeKeepsAnAdministratorsChanges(t *testing.T) {
 	})
 }
 
-func TestUpgradeAddsKeepalivesToAnEarlierReleasesAPIServer(t *testing.T) {
+func TestUpgradeAddsKeepalivesToAnAPIServerWithoutParameters(t *testing.T) {
 	runTest(t, func(h *harness) {
 		const api = "/kubernetes/default/api"
 		h.create()
@@ -366,15 +362,11 @@ func TestClosingWatchesRestartsOnlyPublishedAPIServers(t *testing.T) {
 	})
 }
 
-func TestOnlyNewClustersAreExposedByDefault(t *testing.T) {
+func TestClusterIsExposedByDefault(t *testing.T) {
 	runTest(t, func(h *harness) {
 		h.create()
 		if got := h.status().Cluster; !got.Exposes(spec.NodePorts) {
 			t.Errorf("got %q", got.Expose)
 		}
 	})
-	older := Supervisor{cfg: Config{QuorumFormat: func() gate.Format { return gate.V3 }}}
-	if got := append(older.initialExposure(nil), (spec.Change{Image: new("next")}).Apply(spec.Cluster{}).Expose...); got != nil {
-		t.Errorf("with older voters, or after an upgrade: got %q", got)
-	}
 }

@@ -49,6 +49,8 @@ type Config struct {
 	Directory func() tenant.Directory
 	Ledger    *tenant.Ledger
 	Network   func() (m *netmap.Map, changed <-chan struct{})
+	// LacksDefaultLevel supplies that field of tenancy.Environment.
+	LacksDefaultLevel func() bool
 
 	// RunsImage reports whether a machine of an architecture may start a node with an image. It must not block.
 	RunsImage func(image, architecture string) bool
@@ -125,6 +127,7 @@ func (c *Controller) Update(cluster spec.Cluster) {
 
 func (c *Controller) tenancyEnvironment() (env tenancy.Environment, changed <-chan struct{}) {
 	env.Directory = c.cfg.Directory()
+	env.LacksDefaultLevel = c.cfg.LacksDefaultLevel()
 	env.Network, changed = c.cfg.Network()
 	role := c.definition().Role
 	c.cfg.Term.Read(func(s *registry.State) {

@@ -91,10 +91,7 @@ func (w *workload) usesHostPaths() bool {
 
 // usesHostPaths reports whether the policy would reject an existing pod, or the next pod of a controller.
 func usesHostPaths(ctx context.Context, api kubeapi.Client) (bool, error) {
-	for _, collection := range []string{
-		"/api/v1/pods", "/apis/apps/v1/deployments", "/apis/apps/v1/statefulsets", "/apis/apps/v1/daemonsets",
-		"/apis/batch/v1/jobs", "/apis/batch/v1/cronjobs",
-	} {
+	for _, collection := range kubeapi.WorkloadCollections {
 		var list struct{ Items []*workload }
 		if err := api.Get(ctx, collection, &list); err != nil {
 			return false, err

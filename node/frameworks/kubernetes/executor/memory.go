@@ -80,7 +80,7 @@ func (ts *tasks) relieveMemoryPressure(memory machineMemory) {
 	}
 }
 
-// priority returns the priority of a task's pod. It is zero if an earlier release launched the task.
+// priority returns the priority of a task's pod.
 func (t *task) priority() int {
 	for _, l := range t.info.GetLabels().GetLabels() {
 		if priority, err := strconv.Atoi(l.GetValue()); err == nil && l.GetKey() == protocol.PriorityLabel {

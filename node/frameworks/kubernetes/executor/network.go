@@ -34,9 +34,7 @@ func (c componentConfig) cniConfig() object {
 			"routes":  []object{{"dst": "0.0.0.0/0"}},
 		}},
 		{"type": "portmap", "capabilities": object{"portMappings": true}},
-	}
-	if c.NetworkPolicy {
-		plugins = append(plugins, object{"type": policyPlugin})
+		{"type": policyPlugin},
 	}
 	return object{"cniVersion": "0.4.0", "name": "muster", "plugins": plugins}
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/offers/extension/nodestate"
 	"muster/offers/mesos"
 	executorv1 "muster/offers/mesos/executor"
 )
@@ -52,7 +53,7 @@ func (n *node) run(ctx context.Context, send messageSender) error {
 		return err
 	}
 	defer registry.Close()
-	if n.state, err = lockState(ctx, findStateDir(n.log)); err != nil {
+	if n.state, err = lockState(ctx, nodestate.MountPath); err != nil {
 		return err
 	}
 	if err := n.state.repair(n.log); err != nil {
@@ -147,10 +148,8 @@ func (n *node) startComponents(ctx context.Context, group *errgroup.Group) error
 	case <-waitCtx.Done():
 		return fmt.Errorf("wait for certificates from the scheduler: %w", context.Cause(waitCtx))
 	}
-	if n.config.NetworkPolicy {
-		if err := n.startEnforcer(ctx, group); err != nil {
-			return fmt.Errorf("enforce network policies: %w", err)
-		}
+	if err := n.startEnforcer(ctx, group); err != nil {
+		return fmt.Errorf("enforce network policies: %w", err)
 	}
 	startRuntime(n.config.kubeletCommand())
 	start(dnsCommand)

@@ -114,15 +114,12 @@ func (r *registryFiles) fetchSettings(ctx context.Context) error {
 		return err
 	}
 	defer response.Body.Close()
-	var settings registryconfig.Settings
-	switch response.StatusCode {
-	case http.StatusNotFound: // the agent runs an earlier release
-	case http.StatusOK:
-		if err := json.NewDecoder(response.Body).Decode(&settings); err != nil {
-			return fmt.Errorf("decode the agent's settings: %w", err)
-		}
-	default:
+	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("the agent responded with %s", response.Status)
+	}
+	var settings registryconfig.Settings
+	if err := json.NewDecoder(response.Body).Decode(&settings); err != nil {
+		return fmt.Errorf("decode the agent's settings: %w", err)
 	}
 	r.replaceSettings(settings)
 	return nil

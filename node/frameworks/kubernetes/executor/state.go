@@ -13,12 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate/lib/backoff"
-	"muster/offers/extension/nodestate"
 )
 
 const (
-	// ephemeralStateDir is an anonymous volume, for agents that provide no durable one.
-	ephemeralStateDir = "/var/lib/node"
 	// intactMarker exists if containerd and the kubelet have started with the state, and have not failed to since.
 	intactMarker = "intact"
 )
@@ -28,14 +25,6 @@ var kubeletCheckpoints = []string{"kubelet/*_state", "kubelet/device-plugins/*_c
 
 // state is the locked directory that backs statePaths. Closing it releases the lock.
 type state struct{ *os.File }
-
-func findStateDir(log *slog.Logger) string {
-	if _, err := os.Stat(nodestate.MountPath); err != nil {
-		log.Warn("images and logs will not outlast this node: upgrade muster on its machine", "err", err)
-		return ephemeralStateDir
-	}
-	return nodestate.MountPath
-}
 
 // lockState waits until no other executor uses a directory.
 func lockState(ctx context.Context, dir string) (state, error) {

@@ -28,7 +28,6 @@ type harness struct {
 	controller *Controller
 	stop       func()
 	writes     int
-	outdated   string
 	tenantPort uint64
 }
 
@@ -67,13 +66,12 @@ func exposing(kinds ...string) spec.Cluster { return spec.Cluster{Name: "k", Exp
 // restart replaces the controller, as a new leader does.
 func (h *harness) restart(cluster spec.Cluster) {
 	h.stop()
-	outdated, tenantPort := h.outdated, h.tenantPort
+	tenantPort := h.tenantPort
 	c := New(Config{
 		API: kubeapi.Client{Transport: h.Server}, Cluster: func() spec.Cluster { return cluster },
 		Table: h.table,
 		Environment: func() Environment {
 			env := testEnvironment()
-			env.OutdatedNode = outdated
 			env.TenantPorts = func() map[uint64]bool { return map[uint64]bool{tenantPort: true} }
 			env.ReservePorts = h.reservePorts
 			return env
@@ -223,30 +221,6 @@ func TestOutageWithdrawsPortsOnlyOnRequest(t *testing.T) {
 			h.expect("ports", h.ports("web"), "[]")
 		})
 	}
-}
-
-func TestClusterOfEarlierReleaseOpensNothing(t *testing.T) {
-	runTest(t, func(h *harness) {
-		h.restart(exposing())
-		h.apply("services", "web", loadBalancer+webPort)
-		h.expect("writes", h.writes, "0")
-		h.expect("hint", strings.Contains(h.List("events"), "--expose all"), "true")
-		h.expectProblem("")
-		h.restart(exposing(spec.LoadBalancers))
-		h.expect("ports", h.ports("web"), "[80]")
-	})
-}
-
-func TestOutdatedAgentBlocksOnlyNewOfferedNodePorts(t *testing.T) {
-	runTest(t, func(h *harness) {
-		h.stop()
-		h.apply("services", "web", `"type": "NodePort", "ports": [{"port": 80, "nodePort": 32080}, {"port": 81, "nodePort": 31000}]`)
-		for _, c := range [][2]string{{"old", "[32080]"}, {"", "[32080 31000]"}, {"old", "[32080 31000]"}} {
-			h.outdated = c[0]
-			h.restart(exposing(spec.ExposeAll))
-			h.expect("ports", h.ports("web"), c[1])
-		}
-	})
 }
 
 func TestHostPortOfTenantBlocksOnlyNewNodePort(t *testing.T) {

@@ -64,7 +64,7 @@ func TestGroupCannotTakeAHostOfAnotherWildcard(t *testing.T) {
 }
 
 func TestPodsOfGroupsAreRecorded(t *testing.T) {
-	for _, cluster := range []spec.Cluster{withGroups(), withGroups(spec.ExposeNone)} {
+	for _, cluster := range []spec.Cluster{withGroups(spec.ExposeAll), withGroups(spec.ExposeNone)} {
 		runTest(t, func(h *harness) {
 			h.restart(cluster)
 			for name, namespace := range map[string]string{"a": "ns", "b": "default", "mirror": "ns"} {

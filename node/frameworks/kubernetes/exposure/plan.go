@@ -21,7 +21,6 @@ type Environment struct {
 	Claims       exposed.Claims         // of muster and its services
 	IsOffered    func(port uint16) bool // whether a task can get the port as a host port
 	TenantPorts  func() map[uint64]bool // the host ports of tenants' services
-	OutdatedNode string                 // an agent that cannot close a node port for its tasks, if there is one
 	IngressPorts []uint16
 	Machines     []Machine
 
@@ -85,11 +84,6 @@ func newPlan(cluster spec.Cluster, o objects, env Environment, stored []exposed.
 		records: map[string]*exposed.Service{}, statuses: map[subject]statusChange{}, ingressBytes: map[string]int{},
 	}
 	p.hostGroups = p.newHostGroups(stored)
-	if len(cluster.Expose) == 0 {
-		p.addGroupPods()
-		p.explainDisabled()
-		return p
-	}
 	slices.SortStableFunc(o.services, func(a, b *service) int { return cmp.Compare(a.CreationTimestamp, b.CreationTimestamp) })
 	slices.SortStableFunc(o.ingresses, func(a, b *ingress) int { return cmp.Compare(a.CreationTimestamp, b.CreationTimestamp) })
 	for _, s := range o.services {
@@ -113,21 +107,6 @@ func newPlan(cluster spec.Cluster, o objects, env Environment, stored []exposed.
 		p.addLoadBalancerStatuses()
 	}
 	return p
-}
-
-// explainDisabled reports the objects that wait for an address in a cluster whose admin has not decided yet.
-func (p *plan) explainDisabled() {
-	const format = "it gets no address until an admin runs `muster kubernetes upgrade %s --expose all`"
-	for _, s := range p.services {
-		if s.isLoadBalancer() && len(s.Status.LoadBalancer.Ingress) == 0 {
-			p.warn(s.subject(), format, p.cluster.Name)
-		}
-	}
-	for _, i := range p.ingresses {
-		if len(i.Status.LoadBalancer.Ingress) == 0 {
-			p.warn(i.subject(), format, p.cluster.Name)
-		}
-	}
 }
 
 func (p *plan) warn(s subject, format string, args ...any) {

@@ -109,9 +109,6 @@ func (p *plan) publish(r portRequest) {
 	case exposed.IsNodePort(r.Port) && !r.held && p.TenantPorts()[uint64(r.Port)]:
 		report(s.subject(), "port %d is closed, because a muster group's service has it as a host port, "+
 			"and clients can reach that service instead: choose a port that muster does not offer to tasks", r.Port)
-	case p.IsOffered(r.Port) && !r.held && p.OutdatedNode != "":
-		report(s.subject(), "port %d is closed, because a task on %s may use it: upgrade that node, or choose a port "+
-			"that muster does not offer to tasks", r.Port, p.OutdatedNode)
 	default:
 		record := p.record(s.Namespace, s.Name)
 		record.Published = append(record.Published, r.Published)

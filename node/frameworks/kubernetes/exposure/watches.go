@@ -55,11 +55,11 @@ func (w *watch[T, P]) list(ctx context.Context, all *watches, path string, neede
 func (w *watches) read(ctx context.Context, cluster spec.Cluster) (o objects, inUse bool, err error) {
 	w.err = nil
 	o.services = w.services.list(ctx, w, "/api/v1/services", true)
-	ingresses := w.ingresses.list(ctx, w, networkingAPI+"/ingresses", cluster.Exposes(spec.Ingresses) || len(cluster.Expose) == 0)
+	ingresses := w.ingresses.list(ctx, w, networkingAPI+"/ingresses", cluster.Exposes(spec.Ingresses))
 	classes := w.classes.list(ctx, w, ClassesPath, len(ingresses) > 0)
 	w.err = cmp.Or(w.err, o.assignIngresses(ingresses, classes, w.loadClassless))
 
-	inUse = len(cluster.Expose) > 0 && (len(o.ingresses) > 0 || slices.ContainsFunc(o.services, (*service).isExternal))
+	inUse = len(o.ingresses) > 0 || slices.ContainsFunc(o.services, (*service).isExternal)
 	o.slices = w.slices.list(ctx, w, "/apis/discovery.k8s.io/v1/endpointslices", inUse)
 	hasTLS := slices.ContainsFunc(o.ingresses, func(i *ingress) bool { return len(i.Spec.TLS) > 0 })
 	o.secrets = w.secrets.list(ctx, w, "/api/v1/secrets?fieldSelector=type%3Dkubernetes.io%2Ftls", inUse && hasTLS)

@@ -44,6 +44,12 @@ func HasCode(err error, codes ...int) bool {
 	return ok && slices.Contains(codes, status.Code)
 }
 
+// WorkloadCollections are the paths of all pods, and of the objects that have the templates of later pods.
+var WorkloadCollections = []string{
+	"/api/v1/pods", "/apis/apps/v1/deployments", "/apis/apps/v1/statefulsets", "/apis/apps/v1/daemonsets",
+	"/apis/batch/v1/jobs", "/apis/batch/v1/cronjobs",
+}
+
 // Get reads an object or a list.
 func (c Client) Get(ctx context.Context, path string, into any) error {
 	return c.do(ctx, http.MethodGet, path, nil, into)

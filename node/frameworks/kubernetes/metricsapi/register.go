@@ -84,8 +84,8 @@ func dependencies(vip netip.Addr) map[string]fields {
 	}
 }
 
-// UnregisterIfUnavailable deletes muster's APIService if no Frontend serves it, as with a node image of an earlier
-// release. It would otherwise block the deletion of namespaces.
+// UnregisterIfUnavailable deletes muster's APIService if no Frontend serves it, as with a node image that has
+// none. It would otherwise block the deletion of namespaces.
 func UnregisterIfUnavailable(ctx context.Context, api kubeapi.Client) error {
 	var existing apiService
 	err := api.Get(ctx, apiServices+"/"+apiServiceName, &existing)

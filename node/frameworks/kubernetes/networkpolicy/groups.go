@@ -11,8 +11,8 @@ const (
 	GroupDefaultPolicy = GroupPolicy + "-default"
 )
 
-// EnforcedReason is the reason in the UnavailableCondition of a node that enforces all policies. A node of an earlier
-// release has another one, and treats those of groups like any other.
+// EnforcedReason is the reason in the UnavailableCondition of a node that enforces all policies. A node whose image
+// treats those of groups like any other has another one.
 const EnforcedReason = "EnforcedWithGroups"
 
 // IsOfGroup reports whether the policy holds the rules of a muster group.

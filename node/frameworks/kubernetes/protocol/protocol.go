@@ -11,7 +11,7 @@ type NodeConfig struct {
 	Labels          map[string]string `json:"labels,omitempty"`
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"`
 
-	// NetworkPolicy is false if the leader runs an earlier release, which does not let nodes read policies.
+	// NetworkPolicy is always true. A node image that 0.7.0 or its predecessors have built enforces no policy without it.
 	NetworkPolicy bool `json:"networkPolicy,omitempty"`
 }
 

@@ -96,7 +96,7 @@ func TestSettingsLastUntilTheMachineIsGone(t *testing.T) {
 	}
 }
 
-func TestCordonOfAnEarlierReleaseIsCleared(t *testing.T) {
+func TestCordonWithoutADrainIsCleared(t *testing.T) {
 	withEmptyNode(t, func(w *world, m *machine) {
 		n := w.kube.nodes.items[m.name]
 		n.Spec.Unschedulable, n.Annotations.Draining = true, "drain"

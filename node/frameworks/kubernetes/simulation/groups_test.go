@@ -121,3 +121,25 @@ func TestBindChecksTheGroupsQuotaAndPools(t *testing.T) {
 		})
 	}
 }
+
+func TestPodWithTheImageOfAGroupThatItIsNotInIsAProblem(t *testing.T) {
+	scenario(t, func(w *world) {
+		reported := func() bool {
+			return strings.Contains(strings.Join(w.framework.Workload().Problems, "\n"), "shop/web:1 is a group's image")
+		}
+		w.groups = tenant.Groups{"/shop": {ID: "/shop"}}
+		w.update(func(c *spec.Cluster) { c.Baseline = false })
+		d := w.deploy(2, 0.1)
+		d.template.Spec.Containers[0].Image = "shop/web:1"
+		w.await("the pods", time.Minute, d.ready)
+		expect(w, "a problem without the baseline", reported(), false)
+
+		w.update(func(c *spec.Cluster) { c.Baseline = true })
+		w.advance(time.Minute)
+		expect(w, "a problem with the baseline", reported(), true)
+		expect(w, "running pods", len(d.tasks()), 2)
+
+		w.joinGroup(tenant.Settings{})
+		expect(w, "a problem in the group's namespace", reported(), false)
+	})
+}

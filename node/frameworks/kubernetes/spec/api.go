@@ -29,6 +29,7 @@ type Change struct {
 
 	Expose     []string          `json:"expose,omitempty"`
 	Namespaces map[string]string `json:"namespaces,omitempty"` // an empty group removes the namespace from its group
+	Baseline   *bool             `json:"baseline,omitempty"`
 }
 
 // Apply returns c with the change. It does not validate the result.
@@ -40,6 +41,7 @@ func (change Change) Apply(c Cluster) Cluster {
 	assign(&c.AllMachines, change.AllMachines)
 	assign(&c.NodeIdleSeconds, change.NodeIdleSeconds)
 	assign(&c.PublishedPort, change.PublishedPort)
+	assign(&c.Baseline, change.Baseline)
 	c.RegistryMirrors = merge(c.RegistryMirrors, change.RegistryMirrors)
 	if len(change.Namespaces) > 0 {
 		c.Namespaces = merge(c.Namespaces, change.Namespaces)

@@ -19,8 +19,7 @@ type Cluster struct {
 
 	PublishedPort int `json:"publishedPort,omitempty"` // port on every muster node that forwards to the API server
 
-	// Expose lists the kinds of objects that are reachable from outside the cluster. It is empty in a cluster from an
-	// earlier release, whose Services then do not enter the replicated state at all.
+	// Expose lists the kinds of objects that are reachable from outside the cluster.
 	Expose []string `json:"expose,omitempty"`
 
 	// RegistryMirrors maps the host name of an image registry, or "*", to the URL from which pods pull instead.
@@ -32,8 +31,8 @@ type Cluster struct {
 	// Namespaces maps the name of a namespace to the ID of the muster group whose rules apply to it.
 	Namespaces map[string]string `json:"namespaces,omitempty"`
 	// Baseline restricts the other namespaces, except kube-system: Pod Security's baseline is their default, and they
-	// cannot use the images of groups. It also makes muster serve the metrics API. It cannot be changed.
-	Baseline bool `json:"baseline,omitempty"`
+	// cannot use the images of groups.
+	Baseline bool `json:"baseline"`
 
 	Deleting bool `json:"deleting,omitempty"` // the nodes and volumes are being removed
 }

@@ -29,6 +29,7 @@ var (
 func Default() Cluster {
 	return Cluster{
 		Name: "default", Role: "kubernetes", Members: 1, MinNodes: 1, NodeIdleSeconds: 300, ServiceCIDR: "10.96.0.0/16",
+		Baseline: true,
 	}
 }
 

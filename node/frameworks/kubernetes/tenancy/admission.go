@@ -17,7 +17,7 @@ const (
 )
 
 // safeLevels are the values of enforceLabel that keep a pod from reaching its node.
-var safeLevels = []string{"baseline", "restricted"}
+var safeLevels = []string{baselineLevel, "restricted"}
 
 // check is a CEL condition that the requests for a resource must meet. A check of an update must accept what the object
 // already has, so that objects from before the rule can still be changed and deleted.

@@ -36,7 +36,8 @@ type Controller struct {
 	written map[key]written // owned by Run
 
 	mu          sync.Mutex
-	applied     map[string]string // spec.Cluster.Namespaces, as of the last complete pass
+	applied     spec.Cluster // as of the last complete pass
+	problems    []string     // of the namespaces
 	err         error
 	failedSince time.Time
 }
@@ -49,7 +50,10 @@ type written struct {
 
 // New returns a Controller, which is inactive until Run is called.
 func New(cfg Config) *Controller {
-	return &Controller{cfg: cfg, changed: make(chan struct{}, 1), written: map[key]written{}}
+	return &Controller{
+		cfg: cfg, changed: make(chan struct{}, 1), written: map[key]written{},
+		applied: spec.Cluster{Baseline: cfg.Cluster().Baseline}, // only a change is waited for
+	}
 }
 
 // Invalidate schedules a pass after a change of the cluster's definition.
@@ -73,7 +77,7 @@ func (c *Controller) Run(ctx context.Context) {
 		if p.existing = read(caches); p.existing != nil && !p.cluster.Deleting {
 			complete, err = c.sync(ctx, p)
 		}
-		c.record(p.cluster, complete, err)
+		c.record(p, complete, err)
 		select {
 		case <-ctx.Done():
 		case <-c.changed:
@@ -107,14 +111,15 @@ func (c *Controller) sync(ctx context.Context, p planner) (complete bool, err er
 			err, unsecured[m.secures] = cmp.Or(err, failure), true
 		}
 	}
-	complete = true
+	complete, failure := c.syncLevels(ctx, p)
+	err = cmp.Or(err, failure)
 	for _, name := range slices.Sorted(maps.Keys(p.cluster.Namespaces)) {
 		switch o, exists := p.existing[key{namespaces, "", name}]; {
 		case !exists:
 			failure := c.cfg.API.Create(ctx, namespaces.path(""), fields{"metadata": fields{"name": name}})
 			complete, err = false, cmp.Or(err, ignoreCode(failure, http.StatusConflict))
 		case !unsecured[name] && !slices.Contains(safeLevels, o.Labels[enforceLabel]):
-			patch := fields{"metadata": fields{"name": name, "labels": fields{enforceLabel: safeLevels[0]}}}
+			patch := fields{"metadata": fields{"name": name, "labels": fields{enforceLabel: baselineLevel}}}
 			err = cmp.Or(err, c.cfg.API.Patch(ctx, namespaces.path("")+"/"+name, patch))
 		}
 	}
@@ -147,24 +152,29 @@ func ignoreCode(err error, code int) error {
 	return err
 }
 
-func (c *Controller) record(cluster spec.Cluster, complete bool, err error) {
+func (c *Controller) record(p planner, complete bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
 		c.failedSince = time.Now()
 	}
-	if c.err = err; complete {
-		c.applied = cluster.Namespaces
+	c.err = err
+	if complete {
+		c.applied = p.cluster
+	}
+	if p.existing != nil {
+		c.problems = p.levelProblems()
 	}
 }
 
-// Status reports whether the namespaces are under the rules of their present groups, and any lasting failure.
+// Status reports whether the namespaces are under their present rules, and what an admin must attend to.
 func (c *Controller) Status() (applied bool, problems []string) {
 	cluster := c.cfg.Cluster()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	problems = slices.Clone(c.problems)
 	if c.err != nil && time.Since(c.failedSince) >= failureGrace {
-		problems = []string{"the leader cannot apply the rules of groups to namespaces: " + c.err.Error()}
+		problems = append(problems, "the leader cannot apply the rules of groups to namespaces: "+c.err.Error())
 	}
-	return maps.Equal(c.applied, cluster.Namespaces), problems
+	return maps.Equal(c.applied.Namespaces, cluster.Namespaces) && c.applied.Baseline == cluster.Baseline, problems
 }

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/object"
+	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/tenant"
 )
 
@@ -39,7 +40,7 @@ func syncIsolatedGroup(t *testing.T, rejected string) (s *recordingServer, err e
 	managed := object.Meta{Labels: map[string]string{managedLabel: "true"}}
 	p.existing[key{networkPolicies, "shop", "obsolete"}] = metadata{Meta: managed}
 	p.existing[key{networkPolicies, "shop", "own"}] = metadata{}
-	_, err = New(Config{API: kubeapi.Client{Transport: s}}).sync(t.Context(), p)
+	_, err = New(Config{Cluster: func() spec.Cluster { return p.cluster }, API: kubeapi.Client{Transport: s}}).sync(t.Context(), p)
 	return s, err
 }
 

@@ -24,6 +24,8 @@ type Environment struct {
 	Directory tenant.Directory
 	Network   *netmap.Map
 	RoleQuota bool // a quota limits the CPUs or memory of the cluster's role
+
+	LacksDefaultLevel bool // the API server is known to have no default level of Pod Security
 }
 
 // kind is a kind of object that the controller manages.
@@ -91,8 +93,9 @@ type planner struct {
 }
 
 func (p planner) manifests() (all []manifest) {
+	all = p.admissionWithoutLevel()
 	if p.cluster.Baseline && len(p.Directory.Tenants) > 0 {
-		all = p.admissionWithoutGroup()
+		all = append(all, p.admissionWithoutGroup()...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.cluster.Namespaces)) {
 		all = append(all, p.admissionOfGroup(name)...)
@@ -145,7 +148,7 @@ func (p planner) containerDefaults(namespace string) fields {
 	if _, limited := quota["mem"]; limited {
 		limits["memory"] = "256Mi"
 	}
-	if len(limits) == 0 && !(p.cluster.Baseline && p.RoleQuota) {
+	if len(limits) == 0 && !p.RoleQuota {
 		return nil
 	}
 	return fields{"type": "Container", "default": limits, "defaultRequest": fields{"cpu": "100m", "memory": "128Mi"}}

@@ -79,8 +79,7 @@ func TestDeniedPrefixesMatchTheGroupPolicy(t *testing.T) {
 
 func TestOtherNamespacesAreRestrictedOnlyWithTheBaseline(t *testing.T) {
 	p, policy := newPlanner(tenant.Settings{}), key{admissionPolicies, "", "muster-other-namespaces"}
-	p.RoleQuota = true
-	if got := specOf(t, p, policy) + specOf(t, p, key{limitRanges, "default", limitRangeName}); got != "" {
+	if got := specOf(t, p, policy); got != "" {
 		t.Errorf("without the baseline: got %s", got)
 	}
 	p.cluster.Baseline = true
@@ -93,7 +92,7 @@ func TestOtherNamespacesAreRestrictedOnlyWithTheBaseline(t *testing.T) {
 
 func TestQuotaGivesContainersDefaults(t *testing.T) {
 	p := newPlanner(tenant.Settings{Quota: tenant.Quota{"mem": 1024}})
-	p.cluster.Baseline, p.RoleQuota = true, true
+	p.RoleQuota = true
 	for namespace, want := range map[string]string{
 		"shop": `"default":{"memory":"256Mi"}`, "default": `"default":{},"defaultRequest":{"cpu"`, systemNamespace: "",
 	} {
