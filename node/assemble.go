@@ -45,7 +45,6 @@ import (
 	"muster/node/users/audit"
 	"muster/node/users/sso"
 	"muster/node/users/userapi"
-	"muster/node/versions"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
 	"muster/node/volumes/volumenode"
@@ -262,7 +261,6 @@ func (n *Node) assembleApplications() (err error) {
 	})
 	if n.services, err = builtin.New(builtin.Config{
 		Shares:       n.master.Shares,
-		HasDefault:   n.version.Has,
 		AwaitedNodes: n.rewinds.AwaitedNodes,
 		CheckTask:    precheck.Task,
 

@@ -108,6 +108,9 @@ const (
 	LeaderNotAnnounced Kind = "leader_not_announced"
 	CheckFailed        Kind = "check_failed"
 
+	ServiceExceedsImageOwner Kind = "service_exceeds_image_owner"
+	JobExceedsImageOwner     Kind = "job_exceeds_image_owner"
+
 	SinglePointOfFailure Kind = "single_point_of_failure"
 	ReplicasColocated    Kind = "replicas_colocated"
 	NoRelay              Kind = "no_relay"
@@ -141,6 +144,10 @@ var kinds = map[Kind]struct {
 		"correct its definition and run `muster service run FILE`, or delete it with `muster service rm $`"},
 	ServiceExceedsPolicy: {Info, "service", "groups", "Service $ exceeds the policy of its group", ""},
 	JobExceedsPolicy:     {Info, "job", "groups", "Job $ exceeds the policy of its group", ""},
+	ServiceExceedsImageOwner: {Warning, "service", "groups",
+		"Service $ gives a group's image more access than the group has", ""},
+	JobExceedsImageOwner: {Warning, "job", "groups",
+		"Job $ gives a group's image more access than the group has", ""},
 	JobFailed: {Warning, "job", "jobs", "Job $ failed",
 		"see `muster job show $` and `muster job logs $ --stderr`, remove the cause, and run `muster job retry $`"},
 	JobFailing: {Warning, "job", "jobs", "Job $ has failing items",

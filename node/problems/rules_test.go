@@ -67,6 +67,8 @@ var ruleTests = [][2]string{
 		"job_quarantined:j scheduler_failing:services service_quarantined:s scheduler_failing:jobs"},
 	{`'violations': [{'kind': 'service', 'id': 's', 'reason': 'r'}, {'kind': 'job', 'id': 'j', 'reason': 'r'}]`,
 		"job_exceeds_policy:j service_exceeds_policy:s"},
+	{`'violations': [{'kind': 'service', 'id': 's', 'image': 'i', 'reason': 'r'}, {'kind': 'job', 'id': 'j', 'image': 'i', 'reason': 'r'}]`,
+		"job_exceeds_image_owner:j service_exceeds_image_owner:s"},
 	{`'tasks': [{'id': 'a', 'state': 'unreachable'}, {'id': 'b', 'framework': 'f', 'state': 'staging', 'since': 1},
 		{'state': 'failed'},
 		{'id': 'c', 'framework': 'f', 'state': 'unhealthy'},

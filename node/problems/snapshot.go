@@ -187,8 +187,9 @@ type Scheduler struct {
 	Quarantined                     []Quarantine
 }
 
-// Violation is a service or job that the deployers of its group could not deploy.
-type Violation struct{ Kind, ID, Group, Reason string }
+// Violation is a service or job that the deployers of its group could not deploy. If Image is set, it is
+// outside of Group, and gives that image of the group more access than the group has.
+type Violation struct{ Kind, ID, Group, Reason, Image string }
 
 // Quarantine is a stored definition that is no longer valid.
 type Quarantine struct{ ID, Reason string }

@@ -137,9 +137,15 @@ func (f *findings) checkFrameworks(s *Snapshot) {
 
 func (f *findings) checkViolations(s *Snapshot) {
 	for _, v := range s.Violations {
-		kind := ServiceExceedsPolicy
+		kind, ofImage := ServiceExceedsPolicy, ServiceExceedsImageOwner
 		if v.Kind == "job" {
-			kind = JobExceedsPolicy
+			kind, ofImage = JobExceedsPolicy, JobExceedsImageOwner
+		}
+		if v.Image != "" {
+			f.add(ofImage, v.ID, v.Reason).Remedy = Remedyf("it keeps running, and the group cannot replace the image; "+
+				"push an image that you trust with `muster image push FILE --name NAME`, under a name outside of %s, "+
+				"and deploy the definition with that name", v.Group)
+			continue
 		}
 		f.add(kind, v.ID, v.Reason).Remedy = Remedyf("it keeps running; unless only admins should change it, correct it, "+
 			"or widen the policy that `muster group show %s` prints", v.Group)

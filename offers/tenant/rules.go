@@ -98,10 +98,13 @@ func ContainsName(group, name string) bool { return Contains(group, name) && !ha
 // component before it may be a symbolic link.
 func hasParentComponent(name string) bool { return slices.Contains(strings.Split(name, "/"), "..") }
 
+// Reasons returns the distinct reasons, sorted.
+func (r *Review) Reasons() []string { return slices.Compact(slices.Sorted(slices.Values(r.reasons))) }
+
 // Err returns an error that lists the reasons, or nil if there are none.
 func (r *Review) Err() error {
 	const maxReasons = 20
-	reasons := slices.Compact(slices.Sorted(slices.Values(r.reasons)))
+	reasons := r.Reasons()
 	if len(reasons) == 0 {
 		return nil
 	}

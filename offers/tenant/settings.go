@@ -140,6 +140,7 @@ type Violation struct {
 	ID     string `json:"id"`
 	Group  string `json:"group"`
 	Reason string `json:"reason"`
+	Image  string `json:"image,omitempty"` // if set, the service or job is outside of Group, and uses this image of it
 }
 
 // Groups holds settings by group ID. None of the groups contains another.

@@ -7,7 +7,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/peers"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
@@ -63,19 +62,6 @@ func (b *Schedulers) storedAgents() (agents []*registry.Agent) {
 func (b *Schedulers) peerOfAgent(agent string) (peer identity.PeerID) {
 	b.cfg.Terms.Read(func(s *registry.State) { peer = identity.PeerID(s.Agent(agent).GetPeerId()) })
 	return peer
-}
-
-// quorumFormat returns the newest format that the quorum accepts.
-func (b *Schedulers) quorumFormat() gate.Format {
-	if b.cfg.Quorum.UpgradeFinished() {
-		return gate.Current
-	}
-	return gate.Previous
-}
-
-// agentFormat returns the newest format that an agent is known to support.
-func (b *Schedulers) agentFormat(agent string) gate.Format {
-	return b.cfg.Peers.SupportedFormat(string(b.peerOfAgent(agent)))
 }
 
 func (b *Schedulers) storedEntries(store string) (entries map[string][]byte) {

@@ -12,12 +12,10 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/node/replacement"
 	"muster/node/secrets/catalog"
-	"muster/node/versions"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -38,6 +36,9 @@ func (b *Schedulers) policy() placement.Policy {
 
 // liveCluster implements placement.Cluster with the state of this node.
 type liveCluster struct{ b *Schedulers }
+
+// UpgradeFinished is false while a node of 0.7.0 may lead.
+func (c liveCluster) UpgradeFinished() bool { return c.b.cfg.Quorum.UpgradeFinished() }
 
 // placement.Nodes
 
@@ -110,24 +111,6 @@ func (c liveCluster) ReadmittedWorkers() (names map[string]string) {
 	c.b.cfg.Terms.Read(func(s *registry.State) { names = placement.FindReadmittedWorkers(s) })
 	return names
 }
-
-// placement.Versions
-
-func (c liveCluster) QuorumFormat() gate.Format            { return c.b.quorumFormat() }
-func (c liveCluster) AgentFormat(agent string) gate.Format { return c.b.agentFormat(agent) }
-
-func (c liveCluster) PrivateGroupImages() bool {
-	return c.b.cfg.HasDefault(versions.PrivateGroupImages)
-}
-func (c liveCluster) CompleteRestores() bool { return c.b.cfg.HasDefault(versions.CompleteRestores) }
-func (c liveCluster) StableUpdates() bool    { return c.b.cfg.HasDefault(versions.StableUpdates) }
-func (c liveCluster) StartChecks() bool      { return c.b.cfg.HasDefault(versions.StartChecks) }
-func (c liveCluster) MovedTags() bool        { return c.b.cfg.HasDefault(versions.MovedTags) }
-func (c liveCluster) QuotaLimits() bool      { return c.b.cfg.HasDefault(versions.QuotaLimits) }
-func (c liveCluster) CompleteSweeps() bool   { return c.b.cfg.HasDefault(versions.CompleteSweeps) }
-func (c liveCluster) RelatedTasks() bool     { return c.b.cfg.HasDefault(versions.RelatedTasks) }
-func (c liveCluster) RevocableWork() bool    { return c.b.cfg.HasDefault(versions.RevocableWork) }
-func (c liveCluster) BatchJobs() bool        { return c.b.cfg.HasDefault(versions.BatchJobs) }
 
 // placement.Images
 

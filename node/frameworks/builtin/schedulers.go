@@ -33,7 +33,6 @@ import (
 	"muster/node/peers"
 	"muster/node/secrets"
 	"muster/node/users"
-	"muster/node/versions"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumenode"
 	"muster/offers/acl"
@@ -79,8 +78,6 @@ type Config struct {
 	MapIsPaused  func() bool
 	AwaitedNodes func() []string
 	CheckTask    func(*mesos.TaskInfo) error
-
-	HasDefault func(*versions.Default) bool // whether the cluster has adopted a default
 
 	ReservedPorts []uint16 // never given to Kubernetes Services
 	IngressLabel  string   // the trusted label of confined nodes that may receive traffic from outside

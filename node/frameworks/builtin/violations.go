@@ -25,8 +25,9 @@ type storedDefinition struct {
 	claims         []claims.Claim
 }
 
-// PolicyViolations returns the stored services and jobs of tenants that the tenants' deployers could not deploy. With
-// assumeSecured, it judges them as if the cluster were secured. It works only on the leader.
+// PolicyViolations returns the stored services and jobs of tenants that the tenants' deployers could not deploy, and
+// those that give another tenant's image more access than that tenant has. With assumeSecured, it judges them as if
+// the cluster were secured. It works only on the leader.
 func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error) {
 	directory := b.Groups.Directory()
 	if len(directory.Tenants) == 0 {
@@ -59,6 +60,14 @@ func findViolations(policy placement.Policy, definitions []storedDefinition) (al
 		workloads[d.path] = append(workloads[d.path], d.app)
 	}
 	for _, d := range definitions {
+		for _, image := range policy.ForeignImages(d.path, d.app) {
+			if len(image.Excess) > 0 {
+				reason := fmt.Sprintf("the deployers of %s may have pushed %s, and may not use %s", image.Owner, image.Name, image.Excess[0])
+				all = append(all, tenant.Violation{Kind: d.kind, ID: d.id, Group: image.Owner, Image: image.Name, Reason: reason})
+				break
+			}
+		}
+
 		group := directory.Owner(d.path)
 		if group == "" {
 			continue
@@ -69,7 +78,7 @@ func findViolations(policy placement.Policy, definitions []storedDefinition) (al
 			all = append(all, tenant.Violation{Kind: d.kind, ID: d.id, Group: group, Reason: err.Error()})
 		}
 	}
-	slices.SortFunc(all, func(a, b tenant.Violation) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(all, func(a, b tenant.Violation) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
@@ -85,7 +94,8 @@ func (b *Schedulers) requireBridge(ctx context.Context, group string) error {
 	return err
 }
 
-// storedDefinitions lists the services and jobs. With running, it adds the earlier definitions that still have tasks.
+// storedDefinitions lists the services and jobs. With running, it adds the earlier definitions that still have tasks,
+// and the quarantined jobs, which a change of the settings can release.
 func (b *Schedulers) storedDefinitions(ctx context.Context, running bool) (all []storedDefinition, _ error) {
 	var apps []*definition.App
 	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
@@ -97,6 +107,11 @@ func (b *Schedulers) storedDefinitions(ctx context.Context, running bool) (all [
 	var templates map[string][]*definition.App
 	if err := b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
 		templates = s.Templates(running)
+		if running {
+			for id, a := range s.QuarantinedDefinitions() {
+				templates[id] = append(templates[id], a)
+			}
+		}
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("list the jobs: %w", err)

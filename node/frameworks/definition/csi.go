@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-
-	"muster/offers/registry/gate"
 )
 
 const csiProvider = "csi"
@@ -56,14 +54,6 @@ func (v Volume) AsCSI() *CSIVolume {
 	}
 	x.Capability.AccessMode = cmp.Or(x.Capability.AccessMode, "SINGLE_NODE_WRITER")
 	return x
-}
-
-// RequiredFormat implements gate.Opaque.
-func (v Volume) RequiredFormat() gate.Requirement {
-	if v.AsCSI() == nil {
-		return gate.Requirement{}
-	}
-	return gate.Requirement{Format: gate.V3, Field: "external.provider"}
 }
 
 // CSIVolumes returns the app's CSI volumes.

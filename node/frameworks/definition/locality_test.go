@@ -2,8 +2,6 @@ package definition
 
 import (
 	"testing"
-
-	"muster/offers/registry/gate"
 )
 
 func parseWith(t *testing.T, fields string) *App {
@@ -48,8 +46,7 @@ func TestGlobalServerWithVolumesMixesNodeData(t *testing.T) {
 
 func TestClusterLocalityIsStoredAsALabelAndRestartsNothing(t *testing.T) {
 	unset, cluster := parseWith(t, `"mem":32`), parseWith(t, `"mem":32,"locality":"cluster"`)
-	if cluster.Locality != "" || !cluster.HasLocality() || !cluster.SameRunSpec(unset) ||
-		gate.QuorumRequirement(cluster) != gate.QuorumRequirement(unset) {
+	if cluster.Locality != "" || !cluster.HasLocality() || !cluster.SameRunSpec(unset) {
 		t.Errorf("got the locality %q and the labels %v", cluster.Locality, cluster.Labels)
 	}
 	local, err := Fields{"locality": "node"}.Merge(cluster)

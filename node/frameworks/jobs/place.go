@@ -66,7 +66,7 @@ func (r *run) excludeBrokenAgents(exclude func(agent string) string) func(agent 
 // placeRuns launches the tasks of waiting runs in the order of their queues, and declines the rest of the offers.
 // round is the owner whose round has collected the batch, or nil.
 func (s *Scheduler) placeRuns(batch *placement.Batch, round *owner) {
-	batch.ApplyAgentCapabilities(s.policy)
+	batch.ExplainOversubscription(s.policy)
 	offered, roles := make(map[string]bool, len(batch.Offers())), map[string]bool{}
 	for _, o := range batch.Offers() {
 		s.waiting.nodes[o.Node.Agent], offered[o.Node.Agent], roles[o.Role] = o.Node, true, true

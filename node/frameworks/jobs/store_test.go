@@ -71,6 +71,9 @@ func TestQuarantineLeavesRunningTasksAlone(t *testing.T) {
 	w.pass(time.Minute)
 	w.expect("a", counts{runs: 1, tasks: 1, failed: 1})
 	w.expectMessage("a", "no_root_submissions")
+	if got := w.s.QuarantinedDefinitions(); got["a"] == nil || len(w.s.Templates(false)) > 0 {
+		t.Errorf("got the quarantined definitions %v, want that of a, which has no template", got)
+	}
 	w.end("a", finished)
 	w.expect("a", counts{succeeded: 1, failed: 1})
 }

@@ -96,6 +96,17 @@ func (s *Scheduler) Templates(running bool) map[string][]*definition.App {
 	return all
 }
 
+// QuarantinedDefinitions returns the jobs that Templates omits, by ID, as far as they can be converted.
+func (s *Scheduler) QuarantinedDefinitions() map[string]*definition.App {
+	all := map[string]*definition.App{}
+	for id, j := range s.quarantined {
+		if a, err := j.AsUncheckedService(); err == nil && j.template.app == nil {
+			all[id] = a
+		}
+	}
+	return all
+}
+
 // Workloads returns the templates of the jobs and of their active runs.
 func (s *Scheduler) Workloads() placement.Workloads {
 	all := placement.Workloads{}

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"muster/node/frameworks/definition"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -24,8 +23,6 @@ type Batch struct {
 	offers   []*Offer          // in the order received
 	byRoom   []*Offer          // the same offers, sorted by free CPUs in descending order
 	reserved map[string]*Offer // maps an instance ID to the offer that holds its reservation
-
-	missingFeature func(n *Node, a *definition.App) string // set by ApplyAgentCapabilities; may be nil
 }
 
 // NewBatch returns a Batch for the given offers. The argument random is used to pick host ports.

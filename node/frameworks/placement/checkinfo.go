@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// seconds caps a number of seconds at the maximum that the agent can convert to a duration. Earlier releases stored
-// values without a limit.
+// seconds caps a number of seconds at the maximum that the agent can convert to a duration. A stored definition is not
+// validated again.
 func seconds(s float64) *float64 { return proto.Float64(min(s, definition.MaxSeconds)) }
 
 // healthChecks converts an app's health checks to a single message, in which the first check contains the others. The

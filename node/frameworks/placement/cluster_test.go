@@ -16,9 +16,7 @@ type testCluster struct {
 	pushed    string // part of the names of the pushed images
 	directory tenant.Directory
 	claims    exposed.Claims
-
-	privateGroupImages bool
-	revocableWork      bool
+	upgrading bool
 }
 
 func (c testCluster) Agents() []*registry.Agent   { return c.agents }
@@ -28,8 +26,7 @@ func (c testCluster) IsPushed(image string) bool {
 }
 func (c testCluster) Directory() tenant.Directory      { return c.directory }
 func (c testCluster) KubernetesClaims() exposed.Claims { return c.claims }
-func (c testCluster) PrivateGroupImages() bool         { return c.privateGroupImages }
-func (c testCluster) RevocableWork() bool              { return c.revocableWork }
+func (c testCluster) UpgradeFinished() bool            { return !c.upgrading }
 
 var emptyPolicy = Policy{Cluster: EmptyCluster{}}
 

@@ -3,12 +3,11 @@ package placement
 import (
 	"muster/node/frameworks/definition"
 	"muster/offers/extension/device"
-	"muster/offers/registry/gate"
 )
 
 // UnavailableDevice returns why a node cannot provide one of a definition's devices, or "". Unlike a constraint, this
 // affects only launches: unplugging a device stops no task.
-func (p Policy) UnavailableDevice(a *definition.App, n *Node) string {
+func (n *Node) UnavailableDevice(a *definition.App) string {
 	if a.Container == nil || a.Container.Docker == nil {
 		return ""
 	}
@@ -21,12 +20,8 @@ func (p Policy) UnavailableDevice(a *definition.App, n *Node) string {
 			Present:   device.List(n.attributes[device.PresentAttribute]),
 		}
 		request, err := device.ParseRequest(parameter.Value, a.Container.Docker.Privileged)
-		switch {
-		case err != nil || request.Optional:
-		case devices.Permitted != "" || p.AgentSupports(n.Agent, gate.V5):
+		if err == nil && !request.Optional {
 			err = devices.Check(request.Source)
-		case request.Renames(): // an earlier release reports no devices, and decides on other requests at launch
-			return outdated("renamed devices")
 		}
 		if err != nil {
 			return err.Error()

@@ -9,11 +9,10 @@ import (
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
-// EmptyCluster is a Cluster without nodes, groups or images. It supports every format, and all secrets
+// EmptyCluster is a Cluster without nodes, groups or images. Its upgrade is finished, and all secrets
 // are in secret_dir. It lets a recovery load a scheduler's records while there is no leader.
 type EmptyCluster struct{}
 
@@ -34,19 +33,7 @@ func (EmptyCluster) Inventories() []Inventory             { return nil }
 func (EmptyCluster) AwaitedNodes() []string               { return nil }
 func (EmptyCluster) ReadmittedWorkers() map[string]string { return nil }
 
-func (EmptyCluster) QuorumFormat() gate.Format      { return gate.Current }
-func (EmptyCluster) AgentFormat(string) gate.Format { return gate.Current }
-func (EmptyCluster) PrivateGroupImages() bool       { return true }
-func (EmptyCluster) StableUpdates() bool            { return true }
-func (EmptyCluster) StartChecks() bool              { return true }
-func (EmptyCluster) CompleteRestores() bool         { return true }
-func (EmptyCluster) CompleteSweeps() bool           { return true }
-func (EmptyCluster) RelatedTasks() bool             { return true }
-func (EmptyCluster) RevocableWork() bool            { return true }
-func (EmptyCluster) BatchJobs() bool                { return true }
-
-func (EmptyCluster) MovedTags() bool   { return true }
-func (EmptyCluster) QuotaLimits() bool { return true }
+func (EmptyCluster) UpgradeFinished() bool { return true }
 
 func (EmptyCluster) LookupPushed(string) PushedImage { return PushedImage{} }
 func (EmptyCluster) IsPushed(string) bool            { return false }

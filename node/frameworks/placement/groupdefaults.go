@@ -138,7 +138,7 @@ func (d GroupDefaults) userWithoutImage() string {
 // limits returns the limits of one of a definition's containers, with a number for each resource that has a quota.
 func (d GroupDefaults) limits(a *definition.App, c definition.PodContainer) (_ *definition.Limits, warnings []string) {
 	exempt := d.Home == "" && a.Revocable // an admin's revocable job needs no limit
-	if c.ResourceLimits == nil || exempt || !d.Policy.QuotaLimits() {
+	if c.ResourceLimits == nil || exempt {
 		return c.ResourceLimits, nil
 	}
 

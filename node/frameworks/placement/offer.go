@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -24,8 +25,6 @@ type Instance struct {
 	Env      map[string]string  // additional variables; those in the definition take precedence
 	Labels   map[string]string  // additional task labels
 	Shrink   map[string]float64 // sizes that volumes may shrink to, in MiB by path
-
-	StartChecks bool // see versions.StartChecks
 
 	Agent   string
 	Host    string
@@ -51,9 +50,8 @@ type Offer struct {
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
 	tasks       []*mesos.TaskInfo
 
-	missingFeature      func(n *Node, a *definition.App) string // set by Batch.ApplyAgentCapabilities; may be nil
-	oversubscriptionOff func(agent string) bool                 // likewise
-	nodePorts           *nodePortPolicy                         // set by Batch.AvoidNodePorts; may be nil
+	oversubscriptionOff func(agent string) bool // set by Batch.ExplainOversubscription; may be nil
+	nodePorts           *nodePortPolicy         // set by Batch.AvoidNodePorts; may be nil
 }
 
 // ID returns the ID of the offer.
@@ -97,10 +95,7 @@ func (o *Offer) checkNode(now time.Time, r *Request) Refusal {
 			return Refusal{Reason: UnfulfilledConstraint, Text: why}
 		}
 	}
-	if refusal := o.checkRelease(a); refusal.Reason != "" {
-		return refusal
-	}
-	if why := o.Node.UnavailableNetwork(a); why != "" {
+	if why := cmp.Or(o.Node.UnavailableDevice(a), o.Node.UnavailableNetwork(a)); why != "" {
 		return Refusal{Reason: UnfulfilledConstraint, Text: why}
 	}
 	if why := r.unavailableVolume(o.Node); why != "" {

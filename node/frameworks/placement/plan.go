@@ -58,7 +58,7 @@ func (b *Batch) AfterRelease(finished []Occupant, role string) *Batch {
 			*pool = pool.Add(resource.Of(scalar).Allocate(o.Role))
 		}
 	}
-	return batchOf(b.now, byAgent, b.random).setMissingFeature(b.missingFeature)
+	return batchOf(b.now, byAgent, b.random)
 }
 
 // WithMachines returns a copy of a merged batch that also has the free resources of the machines. The copy is only for
@@ -71,7 +71,7 @@ func (b *Batch) WithMachines(machines []Machine, role string) *Batch {
 			o.free = o.free.Add(free.Allocate(role))
 		}
 	}
-	return batchOf(b.now, byAgent, b.random).setMissingFeature(b.missingFeature)
+	return batchOf(b.now, byAgent, b.random)
 }
 
 type offersByAgent map[string]*Offer

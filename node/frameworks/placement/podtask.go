@@ -53,9 +53,7 @@ func memberInfo(a *definition.App, i *Instance, n int, ports []taskPort) *mesos.
 		HealthCheck: memberHealthCheck(c.HealthCheck, ports),
 		Check:       memberCheck(c.Check, ports),
 	}
-	if i.StartChecks {
-		setStartIntervals(t.HealthCheck)
-	}
+	setStartIntervals(t.HealthCheck)
 	if c.Exec != nil {
 		t.Command = execCommand(c.Exec, c.Image != nil)
 	}

@@ -44,10 +44,20 @@ type Cluster interface {
 	Nodes
 	Members
 	Recovery
-	Versions
 	Images
 	Groups
 	Subsystems
+
+	// UpgradeFinished reports whether no node of the previous release can lead or run a task any more.
+	UpgradeFinished() bool
+}
+
+// RequireFields returns an error if a new definition sets a field that 0.7.0 lacks, unless the upgrade is finished.
+func (p Policy) RequireFields(definition any) error {
+	if p.UpgradeFinished() {
+		return nil
+	}
+	return gate.Check(definition)
 }
 
 // Nodes describes the agents and their machines.
@@ -97,26 +107,6 @@ type Recovery interface {
 	ReadmittedWorkers() map[string]string
 }
 
-// Versions describes the releases that the nodes run, and the defaults that the cluster has adopted.
-type Versions interface {
-	// QuorumFormat returns the newest format that all voters and standbys support.
-	QuorumFormat() gate.Format
-	// AgentFormat returns the newest format that an agent is known to support.
-	AgentFormat(agent string) gate.Format
-
-	// Each of these reports whether the cluster has the default of the same name in package versions.
-	PrivateGroupImages() bool
-	CompleteRestores() bool
-	StableUpdates() bool
-	StartChecks() bool
-	CompleteSweeps() bool
-	RelatedTasks() bool
-	MovedTags() bool
-	QuotaLimits() bool
-	RevocableWork() bool
-	BatchJobs() bool
-}
-
 // Images describes the images that were pushed to the cluster, and those in image registries.
 type Images interface {
 	// IsPushed reports whether an image was pushed to the cluster.
@@ -144,6 +134,12 @@ type Groups interface {
 	LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool)
 	// HasSecretDir reports whether any node may have a secret_dir.
 	HasSecretDir() bool
+}
+
+// LimitsEgress reports whether the group of a service or job has egress rules.
+func (p Policy) LimitsEgress(path string) bool {
+	group, _ := p.Directory().Settings.Find(path)
+	return group.LimitsEgress()
 }
 
 // Subsystems holds the restrictions that come from the container runtime, CSI, the network and Kubernetes.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -26,7 +27,7 @@ const instanceLabel = "marathon_task_id"
 type Volume struct {
 	Path string  `json:"path"` // mount path in the sandbox
 	ID   string  `json:"id"`
-	Size float64 `json:"size,omitempty"` // in MiB; 0 in records stored by an earlier release
+	Size float64 `json:"size,omitempty"` // in MiB; 0 if it is unknown
 }
 
 func volumeOf(r *mesos.Resource) Volume {
@@ -161,11 +162,8 @@ func (b *Batch) Relaunch(a *definition.App, o *Offer, i *Instance) (refusal Refu
 	if why := o.Node.PoolMismatch(a); why != "" {
 		return Refusal{Reason: UnfulfilledConstraint, Text: why}, nil
 	}
-	if why := o.Node.UnavailableNetwork(a); why != "" {
+	if why := cmp.Or(o.Node.UnavailableNetwork(a), o.Node.UnavailableDevice(a)); why != "" {
 		return Refusal{Reason: UnfulfilledConstraint, Text: why}, nil
-	}
-	if refusal := o.checkRelease(a); refusal.Reason != "" {
-		return refusal, nil
 	}
 	b.use(o, func() { refusal, err = o.relaunch(a, i, b.random) })
 	return refusal, err

@@ -24,21 +24,18 @@ func TestOrdinaryTasksAvoidEvictions(t *testing.T) {
 			Resources: set.Allocate("*").Proto(), Attributes: reclaim.AppendSpare(nil, limits),
 		}
 	}
-	for adopted, want := range map[bool]string{true: "lent free free lent", false: "lent free lent free"} {
-		offers := []*mesos.Offer{offer("lent", "cpus:8;mem:1024", "cpus:1.5"), offer("free", "cpus:2;mem:1024", "")}
-		b := NewBatch(time.Time{}, offers, rand.New(rand.NewPCG(1, 0)))
-		b.ApplyAgentCapabilities(Policy{Cluster: testCluster{revocableWork: adopted}})
-		r := &Request{App: &definition.App{ID: "/web", CPUs: 1, Mem: 32, Role: "*"}}
-		var got []string
-		for range 4 {
-			o := b.Choose(r)
-			b.use(o, func() { o.takeResources(r.App, new(Instance), nil, b.random) })
-			r.Add(o.Node.Agent, nil)
-			got = append(got, o.Node.Agent)
-		}
-		if strings.Join(got, " ") != want {
-			t.Errorf("with the default adopted = %v: got %v, want %s", adopted, got, want)
-		}
+	offers := []*mesos.Offer{offer("lent", "cpus:8;mem:1024", "cpus:1.5"), offer("free", "cpus:2;mem:1024", "")}
+	b := NewBatch(time.Time{}, offers, rand.New(rand.NewPCG(1, 0)))
+	r := &Request{App: &definition.App{ID: "/web", CPUs: 1, Mem: 32, Role: "*"}}
+	var got []string
+	for range 4 {
+		o := b.Choose(r)
+		b.use(o, func() { o.takeResources(r.App, new(Instance), nil, b.random) })
+		r.Add(o.Node.Agent, nil)
+		got = append(got, o.Node.Agent)
+	}
+	if want := "lent free free lent"; strings.Join(got, " ") != want {
+		t.Errorf("got %v, want %s", got, want)
 	}
 }
 

@@ -41,9 +41,7 @@ func taskInfo(a *definition.App, i *Instance, uses resource.Set) *mesos.TaskInfo
 		InitSteps:   initSteps(a),
 	}
 	t.Command.Environment = environment(a, i, ports)
-	if i.StartChecks {
-		setStartIntervals(t.HealthCheck)
-	}
+	setStartIntervals(t.HealthCheck)
 	return t
 }
 
@@ -137,7 +135,7 @@ func labels(m map[string]string) *mesos.Labels {
 const RestrictedLabel = "MUSTER_RESTRICTED"
 
 // withCPUClass returns a copy of a definition's labels in which only class, which may be empty, selects the CPU class.
-// A definition that an earlier release stored may have a label of its own with that key.
+// A stored definition is not validated again, so it may have a label of its own with that key.
 func withCPUClass(own map[string]string, class string) map[string]string {
 	all := make(map[string]string, len(own))
 	maps.Copy(all, own)

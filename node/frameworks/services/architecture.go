@@ -60,6 +60,6 @@ func (sv *Service) launchObstacle(a *definition.App) func(*placement.Node) strin
 		if why := images.Mismatch(n); why != "" {
 			return why
 		}
-		return sv.policy.UnavailableDevice(a, n)
+		return n.UnavailableDevice(a)
 	}
 }

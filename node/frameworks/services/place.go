@@ -36,7 +36,7 @@ func (s *Scheduler) placer(now time.Time, sv *Service, b *placement.Batch) place
 // place starts tasks on the offers for one group or for all, the longest-waiting service first, and declines the rest.
 func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
-	b.ApplyAgentCapabilities(s.policy)
+	b.ExplainOversubscription(s.policy)
 	b.AvoidNodePorts(s.policy)
 	s.evictGoneAgents()
 	s.resetLiveness()
@@ -281,7 +281,6 @@ func (p placer) nextLaunch(a *definition.App, index int, previous *Instance) *pl
 	} else {
 		launch = placement.NewInstance(a, placement.InstanceID(a.ID, p.driver.UUID()), 1)
 	}
-	launch.StartChecks = true
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
 	if a.IsResident() {

@@ -191,7 +191,7 @@ func (a *attempt) number() string { return a.env["MUSTER_TASK_NUMBER"] }
 // checkRetry checks that a run's task is restarted only after the scheduler was notified that the task failed or was
 // lost. A successful task may run again only if its run restarts together.
 func (w *world) checkRetry(next *attempt, justFinished map[*attempt]bool) {
-	together := w.RelatedTasks() && next.env["MUSTER_FIRST_TASK_HOST"] != ""
+	together := next.env["MUSTER_FIRST_TASK_HOST"] != ""
 	for _, a := range w.byOwner[next.owner] {
 		if a.run() != next.run() || a.number() != next.number() {
 			continue

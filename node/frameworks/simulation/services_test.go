@@ -208,7 +208,7 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool, respond
 	least := math.MaxInt
 	for _, a := range m.inForce {
 		least = min(least, floor(a))
-		if a != nil && a.Instances > 1 && a.UpgradeStrategy.MinimumHealthCapacity < 1 && w.StableUpdates() {
+		if a != nil && a.Instances > 1 && a.UpgradeStrategy.MinimumHealthCapacity < 1 {
 			least = min(least, a.Instances-1) // an update may need the place of an old instance
 		}
 	}

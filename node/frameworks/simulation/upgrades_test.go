@@ -15,31 +15,7 @@ import (
 
 // This file holds the rolling upgrade from the previous release.
 
-func (w *world) QuorumFormat() gate.Format {
-	if w.upgrading {
-		return gate.Previous
-	}
-	return gate.Current
-}
-
-// AgentFormat returns V0 for an agent without a record, because its node is unknown.
-func (w *world) AgentFormat(agent string) gate.Format {
-	if w.registry.Agent(agent) == nil {
-		return gate.V0
-	}
-	return gate.Previous
-}
-
-func (w *world) PrivateGroupImages() bool { return true }
-func (w *world) StableUpdates() bool      { return true }
-func (w *world) StartChecks() bool        { return true }
-func (w *world) MovedTags() bool          { return true }
-func (w *world) QuotaLimits() bool        { return true }
-func (w *world) CompleteRestores() bool   { return true }
-func (w *world) CompleteSweeps() bool     { return true }
-func (w *world) RelatedTasks() bool       { return true }
-func (w *world) RevocableWork() bool      { return true }
-func (w *world) BatchJobs() bool          { return true }
+func (w *world) UpgradeFinished() bool { return !w.upgrading }
 
 func (w *world) finishUpgrade() { w.upgrading = false }
 

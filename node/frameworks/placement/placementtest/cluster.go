@@ -10,7 +10,6 @@ import (
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -33,18 +32,7 @@ type Cluster struct {
 	AwaitedNodes      func() []string
 	ReadmittedWorkers func() map[string]string
 
-	QuorumFormat       func() gate.Format
-	AgentFormat        func(agent string) gate.Format
-	PrivateGroupImages func() bool
-	StableUpdates      func() bool
-	StartChecks        func() bool
-	CompleteRestores   func() bool
-	MovedTags          func() bool
-	QuotaLimits        func() bool
-	CompleteSweeps     func() bool
-	RelatedTasks       func() bool
-	RevocableWork      func() bool
-	BatchJobs          func() bool
+	UpgradeFinished func() bool
 
 	LookupPushed   func(image string) placement.PushedImage
 	IsPushed       func(image string) bool
@@ -171,88 +159,8 @@ func (f fake) ReadmittedWorkers() map[string]string {
 	return f.set.ReadmittedWorkers()
 }
 
-func (f fake) QuorumFormat() gate.Format {
-	if f.set.QuorumFormat == nil {
-		return empty.QuorumFormat()
-	}
-	return f.set.QuorumFormat()
-}
-
-func (f fake) AgentFormat(agent string) gate.Format {
-	if f.set.AgentFormat == nil {
-		return empty.AgentFormat(agent)
-	}
-	return f.set.AgentFormat(agent)
-}
-
-func (f fake) PrivateGroupImages() bool {
-	if f.set.PrivateGroupImages == nil {
-		return empty.PrivateGroupImages()
-	}
-	return f.set.PrivateGroupImages()
-}
-
-func (f fake) StableUpdates() bool {
-	if f.set.StableUpdates == nil {
-		return empty.StableUpdates()
-	}
-	return f.set.StableUpdates()
-}
-
-func (f fake) StartChecks() bool {
-	if f.set.StartChecks == nil {
-		return empty.StartChecks()
-	}
-	return f.set.StartChecks()
-}
-
-func (f fake) CompleteRestores() bool {
-	if f.set.CompleteRestores == nil {
-		return empty.CompleteRestores()
-	}
-	return f.set.CompleteRestores()
-}
-
-func (f fake) CompleteSweeps() bool {
-	if f.set.CompleteSweeps == nil {
-		return empty.CompleteSweeps()
-	}
-	return f.set.CompleteSweeps()
-}
-
-func (f fake) RelatedTasks() bool {
-	if f.set.RelatedTasks == nil {
-		return empty.RelatedTasks()
-	}
-	return f.set.RelatedTasks()
-}
-
-func (f fake) RevocableWork() bool {
-	if f.set.RevocableWork == nil {
-		return empty.RevocableWork()
-	}
-	return f.set.RevocableWork()
-}
-
-func (f fake) BatchJobs() bool {
-	if f.set.BatchJobs == nil {
-		return empty.BatchJobs()
-	}
-	return f.set.BatchJobs()
-}
-
-func (f fake) MovedTags() bool {
-	if f.set.MovedTags == nil {
-		return empty.MovedTags()
-	}
-	return f.set.MovedTags()
-}
-
-func (f fake) QuotaLimits() bool {
-	if f.set.QuotaLimits == nil {
-		return empty.QuotaLimits()
-	}
-	return f.set.QuotaLimits()
+func (f fake) UpgradeFinished() bool {
+	return f.set.UpgradeFinished == nil || f.set.UpgradeFinished()
 }
 
 func (f fake) LookupPushed(image string) placement.PushedImage {
