@@ -2,6 +2,7 @@ package releases
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -39,6 +40,9 @@ func (c *cluster) expectClusterToWork() {
 		c.expectBackupsToRestore()
 		c.expectRetainedCopyToRecover()
 		c.expectProjectsToKeepTheirData()
+	}
+	if c.hasService("/tool") {
+		c.expectGroupToGainNothingFromItsImage()
 	}
 	if c.reportedView("volumes on nodes") != nil {
 		c.expectTrashToUndelete()
@@ -105,6 +109,22 @@ func (c *cluster) expectPortsToServe() {
 			c.t.Errorf("GET %s: got %q, %v, want %q", url, body, err, want)
 		}
 	}
+}
+
+// expectGroupToGainNothingFromItsImage uses /tool, which gives an image of the group /team a host path.
+func (c *cluster) expectGroupToGainNothingFromItsImage() {
+	c.t.Helper()
+	archive, err := os.ReadFile(e2e.ComposeImage(c.t))
+	e2e.NoError(c.t, err)
+	c.reject("push another tag",
+		"image", "push", c.writeShared("tool.tar", string(archive)), "--name", "team/tool:1", "--context", "bob")
+	c.reject("push it under another name", "service", "run", c.writeShared("tool.yaml",
+		`{id: /tool, instances: 0, container: {docker: {image: "team/tool:1", privileged: true}}}`))
+	c.run("service", "scale", "/tool", "0")
+	e2e.Await(c.t, "the status to name /tool", func() bool {
+		out, _ := c.CLI(c.t.Context(), "status") // fails while there are problems
+		return strings.Contains(out, "Service /tool gives a group's image more access")
+	})
 }
 
 // deployStateful creates a service like those of the fixtures, with one persistent volume.

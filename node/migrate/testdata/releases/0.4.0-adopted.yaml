@@ -1582,6 +1582,7 @@ job versions:
 kubernetes:
   -
     allMachines: true
+    baseline: true
     controlPlane: {constraints: [[control-plane, IS, yes]], onWorkers: true}
     expose: [all]
     image: "box:1"
