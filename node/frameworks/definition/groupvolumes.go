@@ -49,9 +49,9 @@ func (a *App) GroupMounts() (all []GroupMount) {
 	return all
 }
 
-// `muster compose` gives the users of shared volumes a constraint on the host name, which releases up to 0.5.0 need. A
-// later cluster deletes it, and records in a label that the definition follows its volumes. Until the cluster tracks
-// one of those, they are on the node that the command has chosen.
+// `muster compose` gives the users of shared volumes a constraint on the host name. The cluster deletes it, and
+// records in a label that the definition follows its volumes. Until the cluster tracks one of those, they are on the
+// node that the command has chosen.
 
 // VolumeNode returns the host name of the node with a Compose service's shared volumes, or "" if it has none or if the
 // cluster tracks them.

@@ -10,7 +10,8 @@ import (
 const (
 	// ClusterLocality is the locality with which a user confirms that clients may use any instance.
 	ClusterLocality = "cluster"
-	// LocalityLabel stores ClusterLocality. Release 0.5.0 would treat that value in the field as the locality node.
+	// LocalityLabel stores ClusterLocality. A leader of 0.7.0 would treat that value in the stored field as the
+	// locality node.
 	LocalityLabel = "muster.locality"
 )
 

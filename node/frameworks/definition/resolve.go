@@ -18,8 +18,8 @@ type ResolveContext struct {
 // unresolved records the defaults that the parser chose and that Resolve may replace.
 type unresolved struct {
 	role bool // true if the definition does not set a role
-	// dependencies has one element per entry of App.Dependencies. The element is the path to which earlier releases
-	// would have resolved the entry, or "" if there is no such alternative path.
+	// dependencies has one element per entry of App.Dependencies. The element is the entry resolved against the app
+	// itself, or "" if the entry is absolute.
 	dependencies []string
 }
 
@@ -65,11 +65,11 @@ func (a *App) Resolve(c ResolveContext) (*App, error) {
 	return &next, v.err()
 }
 
-// resolveDependencies provides backward compatibility for relative dependencies. Marathon resolves them against the
-// app's group. Earlier releases resolved them against the app itself, so "../db" named a sibling.
+// resolveDependencies chooses between the two meanings that the manual gives a relative dependency. Marathon resolves
+// it against the app's group. Resolved against the app itself, "../db" names a sibling.
 //
-// The old rule applies only if the path that it yields exists. In addition, either the path from Marathon's rule must
-// not exist, or the previous definition must have used the old rule.
+// The second rule applies only if the path that it yields exists. In addition, either the path from Marathon's rule must
+// not exist, or the previous definition must have used the second rule.
 func (a *App) resolveDependencies(c ResolveContext) []string {
 	if c.Exists == nil {
 		return a.Dependencies

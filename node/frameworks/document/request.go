@@ -20,7 +20,7 @@ func IsYAML(r *http.Request) bool {
 	return err == nil && media == "application/yaml"
 }
 
-// SchemaOf builds a Schema from the functions of package app.
+// SchemaOf builds a Schema from the functions of package definition.
 func SchemaOf(expectsString func([]string) bool, unknown func(map[string]any) []definition.UnknownField) Schema {
 	return Schema{ExpectsString: expectsString, UnknownFields: func(fields map[string]any) (out []UnknownField) {
 		for _, f := range unknown(fields) {

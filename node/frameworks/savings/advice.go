@@ -28,7 +28,7 @@ func (a *Advice) MarkIncomplete() { a.Incomplete, a.Recommended = true, nil }
 // Recommendation holds values for a definition's cpus and mem that fit the measured usage.
 type Recommendation struct {
 	workload.Resources
-	// Limits holds the values for resourceLimits. It is empty for a pod, and nil if the leader runs an earlier release.
+	// Limits holds the values for resourceLimits. It is empty for a pod.
 	Limits  *definition.Limits `json:"resourceLimits,omitempty"`
 	Seconds float64            `json:"basedOnSeconds"`
 }

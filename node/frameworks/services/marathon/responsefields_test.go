@@ -9,7 +9,7 @@ import (
 )
 
 // TestResponseFieldsAreKnown ensures that a response can be used as a definition file. If the test fails after a
-// response field was added, add the field to the schema in package app.
+// response field was added, add the field to the schema in package definition.
 func TestResponseFieldsAreKnown(t *testing.T) {
 	responses := []reflect.Type{reflect.TypeFor[App](), reflect.TypeFor[PodStatus](), reflect.TypeFor[Group]()}
 	for _, response := range responses {
