@@ -38,7 +38,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, max int, caller 
 	defer context.AfterFunc(ctx, func() { end(gateway.ErrStopping) })()
 	limited := newLimited(l, max, caller)
 	s := &http.Server{
-		Handler:           lingerAfterUnreadBody(recoverPanics(h, log)),
+		Handler:           lingerAfterUnreadBody(recoverPanics(checkRelease(h), log)),
 		ReadHeaderTimeout: headerTimeout,
 		WriteTimeout:      answerTimeout,
 		ConnState:         limited.trackState,

@@ -1,6 +1,6 @@
 package apitypes
 
-// EndpointsPath serves Endpoints. Nodes before 0.7.0 respond with 404.
+// EndpointsPath serves Endpoints.
 const EndpointsPath = "/muster/v1/endpoints"
 
 // Endpoints lists the ways to reach the cluster, as far as one node knows them. It has only nodes that may vote. Each

@@ -13,7 +13,7 @@ type NodeHistory struct {
 // The kinds of a NodeEvent.
 const (
 	NodeOffline   = "offline"
-	NodeRestarted = "restarted" // only the daemon, or the machine of an earlier release
+	NodeRestarted = "restarted" // only the daemon
 	NodeRebooted  = "rebooted"
 	NodeUpgraded  = "upgraded" // or rolled back
 )

@@ -1,14 +1,11 @@
 package apitypes
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
-	"muster/node/apitypes/address"
-	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
@@ -37,7 +34,7 @@ type NodeView struct {
 	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
 	TooOld    bool            `json:"too_old,omitempty"` // the responding node rejects this member because of its Version
 
-	Architecture string `json:"architecture,omitempty"` // such as arm64; empty for earlier releases
+	Architecture string `json:"architecture,omitempty"` // such as arm64
 	Format       int    `json:"format,omitempty"`       // the newest format of definitions that it supports; 0 if unknown
 
 	// APIs lists the host:port addresses at which the member serves other machines, without the cluster's DNS names.
@@ -50,10 +47,8 @@ type NodeView struct {
 
 // Identifiers returns the node's names and IDs.
 func (v NodeView) Identifiers() NodeIdentifiers {
-	// Daemons of earlier releases do not report Address.
-	ip := cmp.Or(v.Address, address.String(directory.Node{Addresses: v.Addresses}))
 	return NodeIdentifiers{
-		Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: ip, Confined: v.Confined,
+		Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: v.Address, Confined: v.Confined,
 	}
 }
 

@@ -32,13 +32,7 @@ type QuorumView struct {
 }
 
 // Since returns the time elapsed since t on the responding node's clock.
-func (v QuorumView) Since(t time.Time) time.Duration {
-	// Older versions do not set Time, so use the local clock.
-	if v.Time.IsZero() {
-		return time.Since(t)
-	}
-	return v.Time.Sub(t)
-}
+func (v QuorumView) Since(t time.Time) time.Duration { return v.Time.Sub(t) }
 
 // MemberView describes a voter or a standby (a non-voter that replicates the log).
 type MemberView struct {

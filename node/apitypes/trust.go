@@ -64,7 +64,7 @@ type TokenView struct {
 	Expires time.Time `json:"expires,omitzero"`
 	Created time.Time `json:"created,omitzero"`
 	Token   string    `json:"token,omitempty"`
-	Issuer  string    `json:"issuer,omitempty"` // in lists; empty if an earlier release created the token
+	Issuer  string    `json:"issuer,omitempty"` // in lists; empty if the token has no record of its issuer
 
 	Pool   string            `json:"pool,omitempty"`   // empty for the default pool
 	Labels map[string]string `json:"labels,omitempty"` // trusted labels

@@ -53,8 +53,9 @@ func (e *UnreachableError) Unwrap() error { return ErrDisconnected }
 // candidate is a node that has responded to a probe.
 type candidate struct {
 	node     *Client
-	list     *endpoints // nil if the node did not report one
-	firstErr error      // the result of the first node in the search
+	list     []*Client
+	hasList  bool  // the node has reported its list, which may be empty
+	firstErr error // the result of the first node in the search
 	took     time.Duration
 }
 
@@ -195,7 +196,7 @@ func (c *Cluster) probe(ctx context.Context, node *Client, needLeader bool) (can
 	list, err := node.endpoints(ctx)
 	switch {
 	case err == nil:
-		return candidate{node: node, list: &list}, nil
+		return candidate{node: node, list: list, hasList: true}, nil
 	case errors.Is(err, ErrDisconnected), rejectsCredentials(err), wasRemoved(err), ctx.Err() != nil:
 		return candidate{}, err
 	}

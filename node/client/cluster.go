@@ -12,10 +12,7 @@ import (
 	"muster/isolate/lib/backoff"
 )
 
-const (
-	refreshInterval       = 10 * time.Second
-	legacyRefreshInterval = time.Minute
-)
+const refreshInterval = 10 * time.Second
 
 // ClusterConfig configures a Cluster.
 type ClusterConfig struct {
@@ -126,7 +123,7 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("request the cluster's addresses: %w", err)
 	}
-	_, err = c.use(ctx, node, candidate{node: node, list: &list}, "")
+	_, err = c.use(ctx, node, candidate{node: node, list: list, hasList: true}, "")
 	return err
 }
 
@@ -161,13 +158,13 @@ func (c *Cluster) adopt(from *Client, next candidate, reason string) (listed boo
 	}
 	before := c.state()
 	c.current = next.node
-	if next.list != nil {
+	if next.hasList {
 		c.authorized = true
-		c.learn(*next.list)
+		c.learn(next.list)
 	}
 	listed = indexOf(c.all(), next.node) >= 0
 	if !listed {
-		c.current = next.list.nodes[0]
+		c.current = next.list[0]
 		reason = reasonUnlisted
 	}
 	current, after := c.current, c.state()
@@ -184,16 +181,13 @@ func (c *Cluster) adopt(from *Client, next candidate, reason string) (listed boo
 
 // learn replaces the learned addresses. It does not merge them, because a node that is missing from the new list may be
 // a worker now. The caller holds c.mu.
-func (c *Cluster) learn(list endpoints) {
+func (c *Cluster) learn(list []*Client) {
 	if !c.learning {
 		return
 	}
 	c.freshUntil = time.Now().Add(refreshInterval / 2) // so that it is due in Follow's next round
-	if list.legacy {
-		c.freshUntil = time.Now().Add(legacyRefreshInterval)
-	}
-	if len(list.nodes) > 0 { // a worker that has just started knows no addresses yet
-		c.setLearned(list.nodes)
+	if len(list) > 0 {                                 // a worker that has just started knows no addresses yet
+		c.setLearned(list)
 	}
 }
 

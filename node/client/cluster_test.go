@@ -219,32 +219,6 @@ func TestEmptyListDoesNotReplaceTheKnownAddresses(t *testing.T) {
 	}
 }
 
-func TestListComesFromTheMembersOfAnEarlierRelease(t *testing.T) {
-	for _, status := range []int{http.StatusNotFound, http.StatusForbidden} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != nodesPath {
-				w.WriteHeader(status)
-				return
-			}
-			fmt.Fprint(w, `{"nodes": [{"api": "down:1"}, {"alive": true, "self": true, "api": "private:1"},
-				{"alive": true, "confined": true, "api": "worker:1"}, {"alive": true, "api": "voter:1"}]}`)
-		}))
-		defer server.Close()
-		node, err := New(Config{Address: server.URL})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c, err := NewCluster(ClusterConfig{Nodes: []*Client{node}, Learn: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		if err := c.Refresh(t.Context()); err != nil || fmt.Sprint(c.State().Learned) != "[http://voter:1 http://down:1]" {
-			t.Errorf("status %d: got %v and the state %v", status, err, c.State())
-		}
-	}
-}
-
 func TestIdleClusterFollowsReplacedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork("a")

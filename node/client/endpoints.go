@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -30,47 +29,15 @@ type nodesView struct {
 	} `json:"nodes"`
 }
 
-// endpoints is one node's list of the addresses that may receive credentials.
-type endpoints struct {
-	nodes  []*Client
-	legacy bool // the list comes from nodesPath, whose response grows with the cluster
-}
-
-// endpoints requests the list from c's node.
-func (c *Client) endpoints(ctx context.Context) (endpoints, error) {
+// endpoints requests the addresses that may receive credentials from c's node.
+func (c *Client) endpoints(ctx context.Context) ([]*Client, error) {
 	var response struct {
 		API []string `json:"api"`
 	}
-	err := c.GetJSON(ctx, endpointsPath, &response)
-	if hasStatus(err, http.StatusNotFound, http.StatusForbidden) { // a group's user is denied every unknown route
-		return c.legacyEndpoints(ctx)
+	if err := c.GetJSON(ctx, endpointsPath, &response); err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return endpoints{}, err
-	}
-	return endpoints{nodes: c.atEach(response.API)}, nil
-}
-
-// legacyEndpoints derives the list from the members that a node of release 0.6.0 or earlier reports.
-func (c *Client) legacyEndpoints(ctx context.Context) (endpoints, error) {
-	var view nodesView
-	if err := c.GetJSON(ctx, nodesPath, &view); err != nil {
-		return endpoints{}, err
-	}
-	var alive, down []string
-	for _, n := range view.Nodes {
-		switch {
-		case n.Confined:
-			continue
-		case n.Self: // it may know only its private address
-			alive = slices.Insert(alive, 0, c.base.Host)
-		case n.Alive:
-			alive = append(alive, n.API)
-		default:
-			down = append(down, n.API)
-		}
-	}
-	return endpoints{nodes: c.atEach(append(alive, down...)), legacy: true}, nil
+	return c.atEach(response.API), nil
 }
 
 // atEach returns a client for each distinct address that can be used from here, up to maxEndpoints.

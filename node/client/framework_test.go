@@ -352,9 +352,8 @@ func TestRunDiscoversOtherNodes(t *testing.T) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", first)
-	mux.HandleFunc("/muster/v1/nodes", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"nodes": [{"alive": true, "self": true, "api": "127.0.0.1:1"}, {"alive": false, "api": "127.0.0.1:2"}, {"alive": true, "api": %q}]}`,
-			strings.TrimPrefix(next.Address(), "http://"))
+	mux.HandleFunc("/muster/v1/endpoints", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"api": ["127.0.0.1:2", %q]}`, strings.TrimPrefix(next.Address(), "http://"))
 	})
 	f := client.Framework{Info: info(), Handle: launcher, Learn: true}
 	if err := client.Run(t.Context(), f, serve(t, client.Config{}, mux)); err != nil {

@@ -23,7 +23,7 @@ func (c *Client) ReadOutput(ctx context.Context, path string, position, length u
 }
 
 // WithOutputFilter returns a client whose ReadOutput and Follow let the node omit the lines that do not match pattern,
-// which may be nil. The caller must still check each line: nodes pass on partial lines, and earlier releases all lines.
+// which may be nil. The caller must still check each line, because nodes pass on partial lines.
 func (c *Client) WithOutputFilter(pattern *regexp.Regexp) *Client {
 	filtered := *c
 	if filtered.grep = ""; pattern != nil {
@@ -35,9 +35,6 @@ func (c *Client) WithOutputFilter(pattern *regexp.Regexp) *Client {
 // OutputPosition returns a position in a task's output file before which all output is older than age.
 func (c *Client) OutputPosition(ctx context.Context, path string, age time.Duration) (uint64, error) {
 	_, at, _, err := c.readOutput(ctx, path, "since:"+max(age, 0).String(), 0)
-	if s, ok := errors.AsType[*StatusError](err); ok && strings.HasPrefix(s.Text, "Failed to parse position") {
-		return 0, errors.New("the task's node runs an earlier release, which cannot select output by time: upgrade it")
-	}
 	return at, err
 }
 
@@ -54,7 +51,7 @@ func (c *Client) readOutput(ctx context.Context, path, position string, length u
 type OutputChunk struct {
 	Data          []byte
 	Position, End uint64
-	Times         []OutputTime // oldest first; nil without Data, or if the node runs an earlier release
+	Times         []OutputTime // oldest first; nil without Data
 }
 
 // OutputTime records that the output before a position was written no later than a time.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -95,7 +94,7 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 		if err == nil {
 			_ = s.cluster.Refresh(ctx) // the known addresses remain, and Follow tries again
 		}
-		if ctx.Err() != nil || !client.Temporary(err) && !errors.Is(err, context.DeadlineExceeded) && !isUnsupported(err) {
+		if ctx.Err() != nil || !client.Temporary(err) && !errors.Is(err, context.DeadlineExceeded) {
 			return again, err
 		}
 		again = again || !client.Untaken(err)
@@ -106,12 +105,6 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 			return again, ctx.Err()
 		}
 	}
-}
-
-// isUnsupported reports whether err means that the node or the leader runs a version that cannot store variables.
-func isUnsupported(err error) bool {
-	s := (*client.StatusError)(nil)
-	return errors.As(err, &s) && s.Code == http.StatusNotFound
 }
 
 func (s *clusterStore) get(ctx context.Context, name string) (v client.Variable, err error) {

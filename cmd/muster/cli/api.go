@@ -108,8 +108,7 @@ func DescribeError(err error, nodes *client.Client) error {
 		return fmt.Errorf("%w: run `muster login ADDRESS%s`, set $MUSTER_TOKEN, or set credentials with --principal "+
 			"(or $MUSTER_PRINCIPAL) and $MUSTER_SECRET", err, ssoFlagFor(nodes.Address()))
 	case status.Text == "404 page not found":
-		return fmt.Errorf("%w; if the address is correct, the node or the leader runs an earlier release that lacks "+
-			"this feature", notTheAPI(nodes))
+		return notTheAPI(nodes)
 	case status.IsErrorPage():
 		return fmt.Errorf("%s returned an error page (%w): check that it is the cluster API (default port 5050), "+
 			"or choose another address with --api", nodes.Address(), status)
@@ -132,12 +131,6 @@ func plainMessage(text string) string {
 
 func notTheAPI(nodes *client.Client) error {
 	return fmt.Errorf("%s is not the cluster API (default port 5050): choose another address with --api", nodes.Address())
-}
-
-// AgentAddress returns the host:port of an agent's API from its PID, "slave(1)@host:port".
-func AgentAddress(pid string) string {
-	_, address, _ := strings.Cut(pid, "@")
-	return address
 }
 
 // LeaderName returns the name of the leader, or "" if there is no leader or its name is unknown.

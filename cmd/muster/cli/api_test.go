@@ -33,8 +33,7 @@ func TestExplainStartsWithNodeMessage(t *testing.T) {
 		{fmt.Errorf("%w; try later", answer(503, "no leader elected")), "no leader elected; try later"},
 		{answer(400, ""), "TEARDOWN: POST http://10.0.0.1:5050/api/v1: 400 Bad Request"},
 		{answer(500, "panic"), "TEARDOWN: POST http://10.0.0.1:5050/api/v1: 500 Internal Server Error: panic"},
-		{answer(404, "404 page not found"), other + "; if the address is correct, the node or the leader runs an " +
-			"earlier release that lacks this feature"},
+		{answer(404, "404 page not found"), other},
 		{fmt.Errorf("GET_AGENTS: %w: a, b, c", mesos.ErrMissingRequired), other},
 		{client.ErrDisconnected, "cannot connect to a node at http://10.0.0.1:5050: check that its daemon is running with " +
 			"`api: 0.0.0.0:5050` and that no firewall blocks the port, or choose another node with --api (" +

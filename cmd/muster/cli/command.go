@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -61,14 +60,6 @@ func Send[T any](
 		return err
 	}
 	return output.Show(c, v, func(out *output.Printer) { print(out, v) })
-}
-
-// ExplainOlderRelease replaces status 404 from a route that earlier releases lack. It returns other errors unchanged.
-func ExplainOlderRelease(err error, feature string) error {
-	if HasStatus(err, http.StatusNotFound) {
-		return fmt.Errorf("the leader or the contacted node runs an earlier release without %s: upgrade it first", feature)
-	}
-	return err
 }
 
 // NodePath returns the URL path of an endpoint on the named node. Any node that receives a request for this path

@@ -78,7 +78,7 @@ func clientConfig(c *cobra.Command, address string, saved contexts.Context) clie
 	}
 	cfg.WrapTransport = func(next http.RoundTripper) http.RoundTripper {
 		guard.next = next
-		return guard
+		return CheckRelease(guard)
 	}
 	return cfg
 }
@@ -142,9 +142,6 @@ func Principal(c *cobra.Command) (string, error) {
 	defer nodes.Close()
 	var who users.Identity
 	err = nodes.GetJSON(c.Context(), users.WhoamiPath, &who)
-	if HasStatus(err, http.StatusNotFound) {
-		return "", nil // the node runs an earlier release
-	}
 	return who.Name, err
 }
 

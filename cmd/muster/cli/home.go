@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,8 +28,7 @@ func Identity(ctx context.Context, nodes *client.Client) (users.Identity, error)
 	}
 
 	var who users.Identity
-	err := nodes.GetJSON(ctx, users.WhoamiPath, &who)
-	if err != nil && !HasStatus(err, http.StatusNotFound) { // a release without the route has no groups
+	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil {
 		return users.Identity{}, err
 	}
 	conn.identity.Store(&who)

@@ -3,9 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -66,10 +64,6 @@ type NodeTable struct {
 	Rows []nodetable.Row
 }
 
-// ErrNoNodeTable means that the cluster does not serve the node table.
-var ErrNoNodeTable = errors.New("the cluster runs an earlier release, which cannot filter nodes or report their " +
-	"health, disk usage and operating system: upgrade it")
-
 // GetNodeTable reads all pages of the node table.
 func GetNodeTable(ctx context.Context, nodes *client.Client, filter url.Values) (table NodeTable, err error) {
 	const pageSize = 1000
@@ -77,13 +71,7 @@ func GetNodeTable(ctx context.Context, nodes *client.Client, filter url.Values) 
 		q := url.Values{"limit": {strconv.Itoa(pageSize)}, "offset": {strconv.Itoa(len(table.Rows))}}
 		maps.Copy(q, filter)
 		var page NodeTable
-		err := nodes.GetJSON(ctx, nodetable.Path+"?"+q.Encode(), &page)
-		// Earlier releases reserve unknown lists for admins.
-		if HasStatus(err, http.StatusForbidden) {
-			return NodeTable{}, fmt.Errorf("%w; perhaps %w", err, ErrNoNodeTable)
-		} else if HasStatus(err, http.StatusNotFound) {
-			return NodeTable{}, ErrNoNodeTable
-		} else if err != nil {
+		if err := nodes.GetJSON(ctx, nodetable.Path+"?"+q.Encode(), &page); err != nil {
 			return NodeTable{}, err
 		}
 		if table.Notes, table.Rows = page.Notes, append(table.Rows, page.Rows...); len(page.Rows) < pageSize {

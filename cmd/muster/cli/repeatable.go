@@ -20,7 +20,7 @@ var (
 	receiverRoutes = regexp.MustCompile(`^/(health|flags|metrics|files)\b|^/muster/v1/(settings$|images($|/(pull|prune|` +
 		`push|uploads|archive|volumes)$)|(leave|restart-task|quorum|clock|network|usage|oversubscription|disks|volumes|trash|output)\b)`)
 
-	// The following expressions match the messages of status 503, which are the same in all releases.
+	// The following expressions match the messages of status 503, which released nodes fix.
 
 	// leaderChanged is the rejection by a node that has stopped leading. The step that has failed has stored nothing.
 	leaderChanged = regexp.MustCompile(`(not stored: )?(this node is not the leader|` +

@@ -26,7 +26,7 @@ func nodeDemoteCommand() *cobra.Command {
 		var m apitypes.MemberInfo
 		err := nodes.SendJSON(c.Context(), http.MethodPost, membersPath+"/"+url.PathEscape(args[0])+"/demote", nil, &m)
 		if err != nil {
-			return cli.ExplainOlderRelease(err, "demotion")
+			return err
 		}
 		return output.Show(c, m, func(out *output.Printer) {
 			out.Line("%s is now a %s, and is deleting its copy of the replicated state. Its tasks keep running.", m.Name, m.Role)

@@ -15,8 +15,8 @@ import (
 	"muster/offers/registry"
 )
 
-// An agent can lack a record although instances have volumes on it: release 0.5.0 deleted the record after two weeks,
-// and maintenance deletes it immediately. Only the volumes still connect such an agent's ID with a host name.
+// An agent can lack a record although instances have volumes on it, as after maintenance. Only the volumes still
+// connect such an agent's ID with a host name.
 
 // agentToMarkGone is like resolve.Agent, but also finds an agent that has no record.
 func agentToMarkGone(ctx context.Context, nodes *client.Client, text string) (resolve.Target, error) {

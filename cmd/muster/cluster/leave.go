@@ -121,13 +121,11 @@ func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 // A node without a registered agent, such as a gateway, is not drained. If such a node still runs tasks, it rejects the
 // request to leave.
 func drainSelf(c *cobra.Command, nodes *client.Client, self apitypes.NodeView) (drained bool, err error) {
-	// Older versions report neither AgentID nor Hostname, so an empty AgentID alone does not mean that there is no
-	// agent.
-	if self.AgentID == "" && self.Hostname != "" {
+	if self.AgentID == "" {
 		output.Notef(c, "skipping the drain because node %s has no agent", self.Name)
 		return false, nil
 	}
-	t, err := resolve.Agent(c.Context(), nodes, cmp.Or(self.AgentID, self.Name))
+	t, err := resolve.Agent(c.Context(), nodes, self.AgentID)
 	if err != nil {
 		output.Notef(c, "not drained: %v", err)
 		return false, nil

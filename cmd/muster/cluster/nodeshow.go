@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"time"
 
@@ -57,8 +56,7 @@ func fetchNodeDetails(c *cobra.Command, nodes *client.Client, m apitypes.MemberI
 		output.Notef(c, "muster: warning: failed to read the node's %s: %.200s", part, err.Error())
 	}
 	var history apitypes.NodeHistory
-	err := nodes.GetJSON(ctx, apitypes.NodeHistoryPath+"?peer="+url.QueryEscape(m.Peer), &history)
-	if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // earlier releases have none
+	if err := nodes.GetJSON(ctx, apitypes.NodeHistoryPath+"?peer="+url.QueryEscape(m.Peer), &history); err != nil {
 		warn("history", err)
 	}
 	var report profile.Report

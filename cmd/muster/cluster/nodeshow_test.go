@@ -37,8 +37,8 @@ func runAgainst(t *testing.T, c *cobra.Command, responses map[string]string, arg
 func TestNodeShowPrintsLoadAndHistoryIfAvailable(t *testing.T) {
 	responses := map[string]string{"GET " + membersPath: `[{"name":"shop","peer":"p"}]`, "GET /muster/v1/settings": "{}"}
 	responses["GET /muster/v1/usage"] = "{}"
-	if out, _, err := runAgainst(t, nodeShowCommand(), responses, "shop"); err != nil || strings.Contains(out, "warning") {
-		t.Errorf("earlier release: got %q, %v", out, err)
+	if out, _, err := runAgainst(t, nodeShowCommand(), responses, "shop"); err != nil || !strings.Contains(out, "node's history") {
+		t.Errorf("without a history: got %q, %v", out, err)
 	}
 	responses["GET /muster/v1/usage"] = `{"machine":{"cpus":2,"cpus_used":1.9,"mem_bytes":2048,"mem_used_bytes":1024}}`
 	responses["GET /muster/v1/node-history"] = `{"events":[{"kind":"upgraded","version":"0.6.0"},

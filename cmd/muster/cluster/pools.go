@@ -24,8 +24,6 @@ import (
 	"muster/offers/extension/pool"
 )
 
-var errNoPools = errors.New("this node or the leader runs a release of muster without node pools: upgrade all nodes")
-
 func nodeSetCommand() *cobra.Command {
 	var change apitypes.AssignmentChange
 	var selected selector.Selector
@@ -93,9 +91,7 @@ func previewAssignment(c *cobra.Command, nodes *client.Client, a reachapi.Assign
 func assignMember(c *cobra.Command, nodes *client.Client, name string, change apitypes.AssignmentChange) error {
 	var m apitypes.MemberInfo
 	err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath+"/"+url.PathEscape(name), change, &m)
-	if cli.HasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
-		return errNoPools
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return output.Show(c, m, func(out *output.Printer) {
@@ -142,15 +138,4 @@ func formatLabels(labels map[string]string) string {
 		pairs = append(pairs, key+"="+labels[key])
 	}
 	return strings.Join(pairs, ",")
-}
-
-// checkTokenAssignment revokes a new token if an older leader has ignored a part of the request.
-func checkTokenAssignment(c *cobra.Command, nodes *client.Client, want apitypes.TokenRequest, t apitypes.TokenView) error {
-	cause := errNoPools
-	if t.RemoveAfter != want.RemoveAfter {
-		cause = errors.New("the leader runs a release of muster without temporary nodes: upgrade all nodes")
-	} else if cmp.Or(t.Pool, pool.Default) == cmp.Or(want.Pool, pool.Default) && maps.Equal(t.Labels, want.Labels) {
-		return nil
-	}
-	return errors.Join(cause, nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+t.ID, nil, nil))
 }

@@ -39,7 +39,7 @@ repeat it. "muster node demote" makes the node a worker again.`
 func runPromote(c *cobra.Command, nodes *client.Client, args []string) error {
 	p, err := sendPromotion(c.Context(), nodes, args[0], true)
 	if err != nil {
-		return cli.ExplainOlderRelease(err, "promotion")
+		return err
 	}
 	if cli.IsDryRun(c) && !p.Complete {
 		return output.Show(c, p, func(out *output.Printer) {

@@ -48,7 +48,7 @@ func listDifferences(c *cobra.Command, nodes *client.Client) error {
 	var report services.RecoveryReport
 	err := nodes.GetJSON(c.Context(), services.RecoveryPath, &report)
 	if err != nil {
-		return cli.ExplainOlderRelease(err, "this command")
+		return err
 	}
 	return output.Show(c, report, func(out *output.Printer) {
 		if len(report.Differences) == 0 {
@@ -68,7 +68,7 @@ func listDifferences(c *cobra.Command, nodes *client.Client) error {
 func releaseOutage(c *cobra.Command, nodes *client.Client) error {
 	var r outage.Release
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, outage.ReleasePath, nil, &r); err != nil {
-		return cli.ExplainOlderRelease(err, "--mark-unreachable")
+		return err
 	}
 	return output.Result(c, r, "The leader no longer waits for %d unresponsive nodes.", r.Unresponsive)
 }

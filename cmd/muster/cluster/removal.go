@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,9 +24,9 @@ func previewRemoval(c *cobra.Command, nodes *client.Client, member string) (effe
 	defer cancel()
 	err := nodes.GetJSON(ctx, membersPath+"/"+url.PathEscape(member)+"/removal", &effects)
 
-	// Earlier releases lack the route. An unknown member or a missing permission fails the change itself.
-	expected := []int{http.StatusNotFound, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}
-	if err != nil && !slices.ContainsFunc(expected, func(status int) bool { return cli.HasStatus(err, status) }) {
+	// An unknown member or a missing permission fails the change itself.
+	if err != nil && !cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusUnauthorized,
+		http.StatusForbidden) {
 		output.Notef(c, "warning: failed to check whether other nodes or clients depend on this node: %v",
 			cli.DescribeError(err, nodes))
 	}

@@ -29,7 +29,7 @@ func TestRemovalsWarnBeforeTheyChangeAnything(t *testing.T) {
 		{command: leaveCommand, effects: `{"last_relay": true}`, warning: "last relay"},
 		{command: leaveCommand, args: "--yes", effects: `{}`, change: true},
 		{command: leaveCommand, effects: `{}`},
-		{command: leaveCommand, args: "--yes", change: true}, // an earlier release
+		{command: leaveCommand, args: "--yes", change: true}, // the preview is not found
 		{command: nodeRemoveCommand, args: "a", effects: stranded, warning: "muster join TOKEN"},
 		{command: nodeRemoveCommand, args: "a --yes", effects: lastAPI, change: true, warning: "cannot reach the API"},
 		{command: nodeDemoteCommand, args: "a", effects: lastAPI, warning: "cannot reach the API"},

@@ -28,7 +28,7 @@ func nodeReplaceCommand() *cobra.Command {
 		path := membersPath + "/" + url.PathEscape(args[0]) + "/replace"
 		err := nodes.SendJSON(c.Context(), http.MethodPost, path, apitypes.ReplaceRequest{TTL: ttl.Seconds(), Force: force}, &t)
 		if err != nil {
-			return cli.ExplainOlderRelease(err, "node replacement")
+			return err
 		}
 		if err := noteRestores(c, nodes, args[0]); err != nil {
 			output.Notef(c, "warning: failed to list the node's volumes: %v", cli.DescribeError(err, nodes))
@@ -53,8 +53,7 @@ rejected until you run this command again. To cancel, revoke the token with "mus
 	return c
 }
 
-// limitDefaultTTL shortens the default of --ttl to the cluster's maximum. Earlier releases have none, and the request
-// for the token reports any other error.
+// limitDefaultTTL shortens the default of --ttl to the cluster's maximum. The request for the token reports any error.
 func limitDefaultTTL(c *cobra.Command, nodes *client.Client, ttl time.Duration) time.Duration {
 	var p users.TokenPolicy
 	if c.Flags().Changed("ttl") || nodes.GetJSON(c.Context(), users.TokenPolicyPath, &p) != nil || p.MaxTTL() == 0 {
@@ -83,7 +82,7 @@ func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 		}
 	}
 	for _, v := range all.Volumes {
-		if v.AgentID == target.ID && v.Index != nil && (v.Live || v.CopyOf == nil) { // earlier leaders report neither
+		if v.AgentID == target.ID && v.Index != nil && (v.Live || v.CopyOf == nil) {
 			name := fmt.Sprintf("Instance %d of %s", *v.Index, v.ServiceID)
 			if v.GroupVolume != "" {
 				name = "The volume " + v.GroupVolume

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/spf13/cobra"
@@ -38,9 +37,6 @@ func (f *secureFlags) run(c *cobra.Command, nodes *client.Client, _ []string) er
 	}
 	var plan apitypes.SecurePlan
 	err := nodes.SendJSON(c.Context(), http.MethodPost, path, f.SecureRequest, &plan)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return fmt.Errorf("upgrade all nodes before you secure the cluster: %w", err)
-	}
 	if err != nil {
 		return err
 	}

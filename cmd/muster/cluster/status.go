@@ -99,7 +99,7 @@ func printProblems(out *output.Printer, list problems.List) {
 	}
 	needsLogin := func(p problems.Problem) bool { return p.Cause == problems.LoginRequired }
 	if list.Partial && !slices.ContainsFunc(list.Problems, needsLogin) {
-		out.Line("This list may be incomplete: the leader does not respond, or a node runs an earlier release.\n")
+		out.Line("This list may be incomplete: the leader or a node does not respond.\n")
 	}
 }
 

@@ -51,9 +51,6 @@ func tokenCreateCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, tokensPath, order, &t); err != nil {
 			return err
 		}
-		if err := checkTokenAssignment(c, nodes, order, t); err != nil {
-			return err
-		}
 		return output.Show(c, t, func(out *output.Printer) {
 			out.Line("%s", t.Token)
 			out.Line("")

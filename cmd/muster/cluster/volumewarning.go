@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +21,7 @@ func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, 
 	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes?untracked=true", &response)
-	if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // an earlier release has no such route
+	if err != nil {
 		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", cli.DescribeError(err, nodes))
 	}
 	for _, v := range response.Volumes {

@@ -55,9 +55,7 @@ func setWebhookCommand() *cobra.Command {
 		}
 		return cli.Send(c, nodes, http.MethodPut, webhookPath(h.Name), h, func(out *output.Printer, saved webhook.Status) {
 			out.Line("Saved webhook %s.", h.Name)
-			if saved.Format != "" { // an earlier release reports none
-				out.Line("Its format is %s, and its delay is %s.", saved.Format, saved.Delay)
-			}
+			out.Line("Its format is %s, and its delay is %s.", saved.Format, saved.Delay)
 		})
 	}
 	c := cli.Command("set NAME URL", "Add or change a webhook", cli.ExactArgs("NAME", "URL"), run)
@@ -69,7 +67,7 @@ its delay, and its format unless the host changes.`
 	c.Flags().StringVar((*string)(&h.Severity), "severity", "warning", "least severity to send: critical, warning or info")
 	c.Flags().StringVar((*string)(&h.Format), "format", "", webhook.FormatNames+" (default: inferred from URL)")
 	c.Flags().StringVar(&h.Delay, "delay", "",
-		"send only problems that last for this `DURATION` (default: 2m in a new cluster, unless the format is generic)")
+		"send only problems that last for this `DURATION` (default: 2m, unless the format is generic)")
 	return c
 }
 

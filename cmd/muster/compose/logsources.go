@@ -86,7 +86,7 @@ func (d *deployed) findPeriod(p *logs.Printer) (logPeriod, error) {
 	period := logPeriod{}
 	for _, q := range queries {
 		h, err := p.History(q)
-		if err != nil || !h.Full {
+		if err != nil {
 			return nil, err
 		}
 		p.Warn(h.Gaps...)

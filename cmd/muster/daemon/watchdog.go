@@ -21,7 +21,7 @@ const (
 )
 
 // watchdog makes systemd restart a daemon that hangs; see sd_notify(3). It is enabled only while the node runs. A
-// timeout in the unit would also apply to a long start, to the supervisor of an upgrade and to earlier releases.
+// timeout in the unit would also apply to a long start and to the supervisor of an upgrade.
 type watchdog struct {
 	notify       func(message string) error // nil without a service manager
 	waitsForDisk func() bool

@@ -3,68 +3,65 @@ package deffile
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/jobs"
-	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
-// CheckSupported returns an error if the definitions have a field that the quorum does not support. A leader of an
-// earlier release would accept them and drop the field. Each definition is an app, a pod, a group or a job.
+// CheckSupported returns an error if the definitions have a field of this release while the cluster's upgrade is not
+// finished. A leader of the previous release would accept them, and drop the field. Each definition is an app, a pod,
+// a group or a job.
 func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...any) error {
-	var need gate.Requirement
+	forms := func() []any { return []any{&definition.App{}, &definition.PodForm{}, &jobs.Job{}} }
+	return checkSupported(ctx, nodes, forms, definitions)
+}
+
+// checkSupported decodes each definition into each of the empty values that forms returns.
+func checkSupported(ctx context.Context, nodes *client.Client, forms func() []any, definitions []any) error {
 	for _, definition := range definitions {
 		text, err := json.Marshal(definition)
 		if err != nil {
 			return err
 		}
-		need = need.Max(needOf(text))
+		if rejection := checkFields(text, forms); rejection != nil {
+			return unlessFinished(ctx, nodes, rejection)
+		}
 	}
-	if need.Format <= gate.V1 { // every release that has services
-		return nil
-	}
-	format, err := QuorumFormat(ctx, nodes)
-	switch {
-	case err != nil || format >= need.Format:
-		return err
-	case need.Format > gate.OnDemand:
-		return fmt.Errorf("the field %q is not available: %w", need.Field, registry.WhyUnavailable(need.Format))
-	}
-	return fmt.Errorf("a voter or standby runs an earlier release, which may ignore the field %q: upgrade all "+
-		"voters and standbys first", need.Field)
+	return nil
 }
 
-func needOf(text []byte) (need gate.Requirement) {
+// checkFields applies gate.Check to a definition, and to the members of a group.
+func checkFields(text []byte, forms func() []any) error {
 	var group struct{ Apps, Pods, Groups []json.RawMessage }
-	for _, form := range []any{&definition.App{}, &definition.PodForm{}, &jobs.Job{}, &group} {
+	for _, form := range append(forms(), &group) {
 		// Values that do not fit this form are skipped. The leader rejects those that fit no form.
 		_ = json.Unmarshal(text, form)
-		need = need.Max(gate.QuorumRequirement(form))
+		if err := gate.Check(form); err != nil {
+			return err
+		}
 	}
 	for _, member := range slices.Concat(group.Apps, group.Pods, group.Groups) {
-		need = need.Max(needOf(member))
+		if err := checkFields(member, forms); err != nil {
+			return err
+		}
 	}
-	return need
+	return nil
 }
 
-// QuorumFormat returns the newest format that definitions may have.
-func QuorumFormat(ctx context.Context, nodes *client.Client) (gate.Format, error) {
+// unlessFinished returns rejection, or nil if the cluster may store the fields of this release.
+func unlessFinished(ctx context.Context, nodes *client.Client, rejection error) error {
 	var info struct {
 		Format gate.Format `json:"muster_format"`
 	}
-	if err := nodes.GetJSON(ctx, "/v2/info", &info); err != nil || info.Format != 0 {
-		return info.Format, err
+	if err := nodes.GetJSON(ctx, "/v2/info", &info); err != nil {
+		return fmt.Errorf("check whether the upgrade is finished: %w", err)
 	}
-	// Releases 0.2.0 and 0.3.0 do not report their format. Only the latter has moves.
-	err := nodes.GetJSON(ctx, "/v2/moves", new(struct{}))
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
-		return gate.V1, nil
+	if info.Format < gate.Current {
+		return rejection
 	}
-	return gate.V3, err
+	return nil
 }

@@ -2,54 +2,55 @@ package deffile
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"strings"
+	"reflect"
 	"testing"
 
 	"muster/node/client"
+	"muster/offers/registry/gate"
 )
 
-// leaderWith returns a client of a leader that has only the given responses, by path.
-func leaderWith(t *testing.T, responses map[string]string) *client.Client {
-	mux := http.NewServeMux()
-	for path, body := range responses {
-		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
-	}
-	server := httptest.NewServer(mux)
-	t.Cleanup(server.Close)
-	nodes, err := client.New(client.Config{Address: server.Listener.Addr().String()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return nodes
+// formWithNewField returns a type of definition in which this release has added the field "fresh".
+func formWithNewField() []any {
+	tag := reflect.StructTag(fmt.Sprintf(`json:"fresh" since:"%d"`, gate.Current))
+	form := reflect.StructOf([]reflect.StructField{
+		{Name: "Cmd", Type: reflect.TypeFor[string](), Tag: `json:"cmd"`},
+		{Name: "Fresh", Type: reflect.TypeFor[bool](), Tag: tag},
+	})
+	return []any{reflect.New(form).Interface()}
 }
 
-func TestFieldsThatTheLeaderWouldDropAreRejected(t *testing.T) {
-	old := leaderWith(t, map[string]string{"/v2/info": `{}`})
-	newer := []*client.Client{
-		leaderWith(t, map[string]string{"/v2/info": `{}`, "/v2/moves": `{}`}),
-		leaderWith(t, map[string]string{"/v2/info": `{"muster_format":4}`}),
-	}
-	for _, test := range []struct{ definition, field string }{
-		{`{"cmd":"x","mode":"replicated","labels":{"mode":"global"},"expose":[]}`, ""},
-		{`{"container":{"volumes":[{"groupVolume":"a"}]}}`, "container.volumes.groupVolume"},
-		{`{"container":{"volumes":[{"external":{"provider":"csi"}}]}}`, "container.volumes.external.provider"},
-		{`{"cpus":"1","failOpen":true}`, "failOpen"},
-		{`{"groups":[{"pods":[{"scheduling":{"upgrade":{"canary":1}}}]}]}`, "scheduling.upgrade.canary"},
-		{`{"run":{"role":"*"}}`, ""},
-		{`{"run":{"volumes":[{"initialize":"image"}]}}`, "run.volumes.initialize"},
+func TestNewFieldsAreRejectedUntilTheUpgradeIsFinished(t *testing.T) {
+	for _, test := range []struct {
+		definition string
+		format     gate.Format
+		requests   int
+		want       error
+	}{
+		{`{"cmd":"x","fresh":false}`, gate.Previous, 0, nil},
+		{`{"fresh":true}`, gate.Previous, 1, gate.ErrUnfinished},
+		{`{"cmd":1,"fresh":true}`, gate.Previous, 1, gate.ErrUnfinished},
+		{`{"groups":[{"apps":[{"fresh":true}]}]}`, gate.Previous, 1, gate.ErrUnfinished},
+		{`{"fresh":true}`, gate.Current, 1, nil},
 	} {
-		definition := json.RawMessage(test.definition)
-		err := CheckSupported(t.Context(), old, definition)
-		if (err == nil) != (test.field == "") || err != nil && !strings.Contains(err.Error(), test.field) {
-			t.Errorf("%s: got %v, want the field %q to be rejected", definition, err, test.field)
+		requests := 0
+		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			requests++
+			fmt.Fprintf(w, `{"muster_format":%d}`, test.format)
+		}))
+		nodes, err := client.New(client.Config{Address: leader.URL})
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, nodes := range newer {
-			if err := CheckSupported(t.Context(), nodes, definition); err != nil {
-				t.Errorf("%s: %v", definition, err)
-			}
+
+		definitions := []any{map[string]any{}, json.RawMessage(test.definition)}
+		err = checkSupported(t.Context(), nodes, formWithNewField, definitions)
+		leader.Close()
+		if !errors.Is(err, test.want) || requests != test.requests {
+			t.Errorf("%+v: got %v after %d requests", test, err, requests)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (s *configStore) compare(def declaration) (c change, err error) {
 		if listed.Digest == content.Digest() && *cmp.Or(file.Scope, &listed.Scope) == listed.Scope {
 			return c, nil
 		}
-		old, err := s.fetch(def.id) // may be unchanged too, because earlier releases list no digests
+		old, err := s.fetch(def.id)
 		if err != nil || old.Files.Equal(content) && *cmp.Or(file.Scope, &old.Scope) == old.Scope {
 			return c, err
 		}

@@ -139,7 +139,7 @@ func TestPruneKeepsProfilesOfComposeProjects(t *testing.T) {
 func TestPruneWaitsForPromotion(t *testing.T) {
 	cluster := maps.Clone(responses)
 	cluster["/v2/deployments"] = `[{"id":"d","affectedApps":["/web"],"currentActions":[{"app":"/web","canary":true}]}]`
-	cluster["/v2/apps/web"] = `{"app":{"id":"/web","tasks":[],"upgradeStrategy":{},"canaryStatus":{"promotable":true}}}`
+	cluster["/v2/apps/web"] = `{"app":{"id":"/web","assessment":{},"tasks":[],"upgradeStrategy":{},"canaryStatus":{"promotable":true}}}`
 	writes, err := run(t, cluster, "apply", "--prune", writeTree(t, tree{"services/web.yaml": "id: /web"}))
 	if err == nil || !strings.Contains(err.Error(), "has not finished") || len(writes) > 0 {
 		t.Errorf("got the error %v and the removals %q, want no removal", err, writes)
@@ -147,7 +147,7 @@ func TestPruneWaitsForPromotion(t *testing.T) {
 }
 
 func TestPruneDoesNotWaitForTheServiceThatItRemoves(t *testing.T) {
-	const ready = `"instances":1,"tasks":[{"state":"TASK_RUNNING"}]`
+	const ready = `"instances":1,"assessment":{"rolledOut":true},"tasks":[{"state":"TASK_RUNNING"}]`
 	for _, c := range []struct {
 		web             string
 		steps, removals int
@@ -155,9 +155,9 @@ func TestPruneDoesNotWaitForTheServiceThatItRemoves(t *testing.T) {
 		{ready, 1, 1},
 		{ready, 2, 0},
 		{ready + `,"canaryStatus":{}`, 1, 0},
-		{`"instances":1,"tasks":[]`, 1, 0},
-		{`"instances":1,"tasks":[{"state":"TASK_UNREACHABLE"}]`, 1, 0},
-		{`"mode":"global","tasks":[]`, 1, 0},
+		{`"instances":1,"assessment":{},"tasks":[]`, 1, 0},
+		{`"instances":1,"assessment":{"rolledOut":true},"tasks":[{"state":"TASK_UNREACHABLE"}]`, 1, 0},
+		{`"mode":"global","assessment":{"rolledOut":true},"tasks":[]`, 1, 0},
 	} {
 		cluster := maps.Clone(responses)
 		// With undoError, the command fails where it would otherwise wait.

@@ -29,9 +29,11 @@ func (s *session) exportAll() (map[string]int, error) {
 	s.attachments = files
 	for _, k := range s.kinds() {
 		texts, n, err := k.exportAll()
-		if cli.HasStatus(err, http.StatusForbidden) || cli.HasStatus(err, http.StatusNotFound) && texts == nil {
+		if cli.HasStatus(err, http.StatusForbidden) {
 			output.Notef(s.cmd, "muster: warning: %s were not exported: %v", k.dir, describe(err))
 			continue
+		} else if cli.HasStatus(err, http.StatusNotFound) {
+			return nil, err // cli.Command explains a wrong address
 		} else if err != nil {
 			return nil, fmt.Errorf("export %s: %w", k.dir, describe(err))
 		}
@@ -55,8 +57,7 @@ func (s *session) exportAll() (map[string]int, error) {
 	return counts, nil
 }
 
-// exportAll returns YAML documents by file name, and their number. texts is nil if the kind cannot be listed, as in an
-// earlier release that lacks it.
+// exportAll returns YAML documents by file name, and their number.
 func (k kind) exportAll() (texts map[string][]string, n int, err error) {
 	objects, err := k.list()
 	if err != nil {
@@ -69,7 +70,7 @@ func (k kind) exportAll() (texts map[string][]string, n int, err error) {
 		}
 		text, err := k.export(o.id)
 		if err != nil {
-			return texts, n, err
+			return nil, 0, err
 		}
 		name := fileName(o.id)
 		texts[name], n = append(texts[name], text), n+1

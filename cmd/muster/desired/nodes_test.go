@@ -25,7 +25,7 @@ func applyToFleet(t *testing.T, files tree) (writes, output string) {
 		"/v1/jobs":        `[]`,
 		"/v2/info":        responses["/v2/info"],
 		"/v2/apps":        `{"apps":[{"id":"/web"}]}`,
-		"/v2/apps/web":    `{"app":{"id":"/web","tasks":[],"upgradeStrategy":{},"canaryStatus":{"promotable":true}}}`,
+		"/v2/apps/web":    `{"app":{"id":"/web","assessment":{},"tasks":[],"upgradeStrategy":{},"canaryStatus":{"promotable":true}}}`,
 		"/v2/deployments": `[{"id":"d","affectedApps":["/web"],"currentActions":[{"app":"/web","canary":true}]}]`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -13,6 +13,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/secrets/catalog"
+	"muster/offers/registry/gate"
 )
 
 // countRequests runs a command against a cluster that has n services, jobs and configs. Its files define them all.
@@ -41,6 +42,7 @@ func countRequests(t *testing.T, command string, n int, edit *strings.Replacer) 
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
+		w.Header().Set(gate.Header, fmt.Sprint(gate.Current))
 		if r.Method != http.MethodGet || cluster[r.URL.Path] == "" {
 			http.Error(w, "requested "+r.URL.Path, http.StatusUnprocessableEntity)
 			return

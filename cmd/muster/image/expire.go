@@ -101,7 +101,7 @@ func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptio
 		query.Set("dryRun", "true")
 	}
 	err := nodes.SendJSON(c.Context(), http.MethodPost, apitypes.ExpireImagesPath+"?"+query.Encode(), nil, &r)
-	return r, cli.ExplainOlderRelease(err, "expiring tags")
+	return r, err
 }
 
 // expireBeforePush frees names for a push. The push continues if the leader cannot determine which tags are in use.

@@ -148,10 +148,6 @@ func Push(
 		bar.show(0, 0)
 		return false, nil
 	})
-	if err == nil && isShort && !r.ShortName {
-		return r, fmt.Errorf("the image was pushed, but a node runs an earlier release without short names: "+
-			"refer to it as %s", ShortName(name))
-	}
 	return r, err
 }
 

@@ -59,13 +59,10 @@ func (l *serviceLogs) begin(id string) (err error) {
 		return err
 	}
 
-	switch {
-	case l.history.AllVersions:
+	if l.history.AllVersions {
 		l.Warn(l.history.Gaps...)
-	case l.history.Full:
+	} else {
 		l.from, _ = time.Parse(time.RFC3339, l.app.VersionInfo.LastConfigChange) // the zero time omits no task
-	default:
-		l.from = l.listed
 	}
 
 	byLocation := l.Filtered && !l.cmd.Flags().Changed("health")
@@ -153,7 +150,7 @@ func (l *serviceLogs) explainNoOutput(sources int) string {
 		return fmt.Sprintf("no instance has started on these nodes: `muster service show %s` shows why", l.app.ID)
 	case sources == 0:
 		return fmt.Sprintf("%s has no instances", l.app.ID)
-	case l.history.Full && !l.Stderr:
+	case !l.Stderr:
 		return fmt.Sprintf("found no output of %s", l.app.ID)
 	}
 	return fmt.Sprintf("the instances of %s have written nothing to %s", l.app.ID, l.Stream())

@@ -19,7 +19,7 @@ func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
 	for _, c := range []struct{ app, want string }{
 		{`"tasks": [], ` + failure, failed},
 		{`"tasks": [` + staging + `], ` + failure, failed},
-		{`"tasks": [{"id": "web.instance-3._app.1", "slaveId": "A"}], ` + failure, "stdout of 3\n"},
+		{`"tasks": [{"id": "web.instance-3._app.1", "slaveId": "A"}], ` + failure, "stdout of 3\nstderr of 3\n"},
 		{`"tasks": []`, "muster: /web has no instances\n"},
 	} {
 		got, err := execute(t, webAPI(c.app, "{}"), "logs", "web")
@@ -38,8 +38,8 @@ func webAPI(app, history string) http.HandlerFunc {
 			fmt.Fprintf(w, `{"app": {"id": "/web", %s}}`, app)
 		case r.URL.Path == "/muster/v1/nodes":
 			io.WriteString(w, `{"nodes": [{"peer": "P", "agent_id": "A", "alive": true}]}`)
-		case r.URL.Path == nodetable.Path: // an earlier release
-			http.NotFound(w, r)
+		case r.URL.Path == nodetable.Path:
+			io.WriteString(w, `{}`)
 		case r.URL.Path == logsource.Path:
 			io.WriteString(w, history)
 		case strings.HasSuffix(r.URL.Path, "/health"):
@@ -61,21 +61,15 @@ func webAPI(app, history string) http.HandlerFunc {
 func TestLogsCoverTheTasksOfThePeriod(t *testing.T) {
 	const app = `"instances": 1, "versionInfo": {"lastConfigChangeAt": "2020-01-02T00:00:00Z"},
 		"tasks": [{"id": "web.instance-4._app.1", "slaveId": "A"}]`
-	const history = `{"workloadLogs": %t, "gaps": ["truncated"], "tasks": [
+	const history = `{"gaps": ["truncated"], "tasks": [
 		{"id": "1", "agent": "A", "sandbox": "instance-1", "started": "2020-01-01T00:00:00Z", "ended": "2020-01-03T00:00:00Z"},
 		{"id": "3", "agent": "A", "sandbox": "instance-3", "started": "2020-01-03T00:00:00Z", "ended": "2020-01-04T00:00:00Z"}]}`
-	for _, c := range []struct {
-		hasDefault  bool
-		flags, want string
-	}{
-		{true, "", "stdout of 3\nstderr of 3\nstdout of 4\nstderr of 4\n"},
-		{true, "--grep 1", "muster: warning: truncated\nstdout of 1\nstderr of 1\n"},
-		{true, "--stderr --tail 1", "stderr of 4\n"},
-		{false, "", "stdout of 4\n"},
-		{false, "--grep 1 --until 0s", "muster: warning: truncated\n" +
-			"muster: warning: --until and --timestamps do not apply to nodes of earlier releases\nstdout of 1\nstderr of 1\n"},
+	for _, c := range []struct{ flags, want string }{
+		{"", "stdout of 3\nstderr of 3\nstdout of 4\nstderr of 4\n"},
+		{"--grep 1", "muster: warning: truncated\nstdout of 1\nstderr of 1\n"},
+		{"--stderr --tail 1", "stderr of 4\n"},
 	} {
-		got, err := execute(t, webAPI(app, fmt.Sprintf(history, c.hasDefault)), strings.Fields("logs web "+c.flags)...)
+		got, err := execute(t, webAPI(app, history), strings.Fields("logs web "+c.flags)...)
 		if err != nil || got != c.want {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}

@@ -170,7 +170,7 @@ func (l *serviceLogs) newSource(task, agent, host, sandbox string) logs.Source {
 	framework := l.history.Framework
 	return logs.Source{
 		Task: task, Agent: agent, Sandbox: sandbox, Name: l.NodeName(agent, host),
-		Both: l.history.Full || l.Grep != nil, Optional: true,
+		Both: true, Optional: true,
 		Kept: func(f apitypes.TaskFailure) bool { return f.Framework == framework && f.Task == task },
 	}
 }

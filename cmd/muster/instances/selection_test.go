@@ -28,8 +28,8 @@ func execute(t *testing.T, api http.HandlerFunc, args ...string) (string, error)
 	return out.String(), err
 }
 
-// shopsAPI serves a service with an instance in each shop. shop0 is offline, and the others ignore grep, as earlier
-// releases do. An empty table stands for a release without it.
+// shopsAPI serves a service with an instance in each shop. shop0 is offline, and the others ignore grep.
+// With an empty table, the request for it fails.
 func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) http.HandlerFunc {
 	var tasks, nodes []string
 	for i := range shops {
@@ -46,7 +46,7 @@ func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) htt
 		case path == "/muster/v1/nodes":
 			fmt.Fprintf(w, `{"nodes": [%s]}`, strings.Join(nodes, ","))
 		case path == nodetable.Path && table == "":
-			http.NotFound(w, r)
+			http.Error(w, "the table is broken", http.StatusInternalServerError)
 		case path == nodetable.Path:
 			io.WriteString(w, table)
 		case strings.Contains(path, "/P0/"), r.Method != http.MethodGet:
@@ -64,7 +64,7 @@ func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) htt
 func TestLogsOfManyShopsSkipOfflineNodes(t *testing.T) {
 	const shops = 250 // with two streams each
 	var requests atomic.Int64
-	got, err := execute(t, shopsAPI(t, shops, "", &requests), "logs", "till", "--grep", "jam")
+	got, err := execute(t, shopsAPI(t, shops, "{}", &requests), "logs", "till", "--grep", "jam")
 	if strings.Count(got, "  jam\n") != 2*(shops-1) || strings.Contains(got, "ok") || !strings.Contains(got, "h7  jam") {
 		t.Errorf("got %.200q", got)
 	}
@@ -79,7 +79,7 @@ func TestDoubtfulSelectionsAreRejected(t *testing.T) {
 		{"exec till --in-pool a -- true", `{}`, "no instance on a node that matches"},
 		{"logs till --in-pool a", `{}`, "no instance on a node that matches"},
 		{"exec till --node shop1,typo -- true", `{"rows": [{"agent": "A1"}], "unmatched": ["typo"]}`, "no instance on typo"},
-		{"exec till --node shop1 -- true", "", "earlier release"},
+		{"exec till --node shop1 -- true", "", "the table is broken"},
 		{"exec till --in-site= -- true", `{}`, "give a value"},
 		{"exec till --all --health healthy -- true", `{}`, "cannot be combined"},
 		{"exec till --all -i -- true", `{}`, "single instance"},
@@ -115,7 +115,7 @@ func TestNodeSelectorAcceptsHostNames(t *testing.T) {
 			shops(w, r)
 		}
 	}
-	if got, err := execute(t, api, "logs", "till", "--node", "h1"); err != nil || got != "shop1  ok\nshop1  jam\n" {
+	if got, err := execute(t, api, "logs", "till", "--node", "h1"); err != nil || got != "shop1  ok\nshop1  ok\nshop1  jam\nshop1  jam\n" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -62,11 +62,11 @@ type (
 		Message string `json:"message,omitempty"`
 
 		Obstacle    *placement.Obstacle `json:"obstacle,omitempty"`
-		StopWaiting bool                `json:"stopWaiting,omitempty"`
+		StopWaiting bool                `json:"stopWaiting,omitempty"` // only passed on to -o json
 
 		Parameters map[string]string `json:"parameters,omitempty"`
 		After      []jobs.RunRef     `json:"after,omitempty"`
-		Items      jobs.Items        `json:"items,omitzero"` // zero if the leader runs an earlier release
+		Items      jobs.Items        `json:"items,omitzero"`
 	}
 	task struct {
 		ID      string `json:"id"`
@@ -85,7 +85,7 @@ type (
 
 		Parameters map[string]string `json:"parameters,omitempty"`
 		After      []jobs.RunRef     `json:"after,omitempty"`
-		Items      jobs.Items        `json:"items,omitzero"` // zero if the leader runs an earlier release
+		Items      jobs.Items        `json:"items,omitzero"`
 	}
 )
 

@@ -56,9 +56,6 @@ func readDefinitions(c *cobra.Command, files []string, home definition.Home) ([]
 		positions[id] = def.Position("id")
 		// --allow-unknown-fields permits unknown fields in the file, but the API would reject them.
 		jobs.FileSchema.DeleteUnknownFields(def.Fields)
-		if def.Fields["schedules"] == nil {
-			def.Fields["schedules"] = []any{} // earlier releases keep the schedule if the field is missing
-		}
 	}
 	return defs, err
 }

@@ -17,7 +17,7 @@ import (
 	"muster/node/client"
 )
 
-// applyPeriod selects the streams, and finds the tasks of the period outside the run at the path latest. args are those
+// applyPeriod finds the tasks of the period outside the run at the path latest. args are those
 // of "job logs".
 func (l *runLogs) applyPeriod(
 	c *cobra.Command, nodes *client.Client, p *logs.Printer, args []string, latest string,
@@ -26,14 +26,7 @@ func (l *runLogs) applyPeriod(
 	if err != nil {
 		return err
 	}
-	l.bothStreams = h.Full
 	if !h.AllVersions || len(args) > 1 {
-		return nil
-	}
-	if !h.Full {
-		if slices.ContainsFunc(h.Tasks, func(t logsource.Task) bool { return runOf(t.ID) != path.Base(latest) }) {
-			p.Warn("earlier runs are omitted, because the cluster has not adopted the defaults of 0.7.0")
-		}
 		return nil
 	}
 

@@ -57,11 +57,10 @@ runs in the period. "muster job show" lists the runs. For a run with several ite
 // runLogs prints the output of a run's tasks, one after another in the order of their launches.
 type runLogs struct {
 	logs.Options
-	on          *resolve.Selection
-	items       []int
-	bothStreams bool
-	quiet       bool          // do not explain an empty output
-	earlier     []logs.Source // of the period's other runs
+	on      *resolve.Selection
+	items   []int
+	quiet   bool          // do not explain an empty output
+	earlier []logs.Source // of the period's other runs
 
 	run      run // its latest state
 	selected []task
@@ -111,7 +110,8 @@ func (l *runLogs) selectTasks(r run) []task {
 func (l *runLogs) sources(all *sandboxes) (list []logs.Source) {
 	for _, t := range l.selected {
 		s := all.source(t)
-		s.Both, s.Done = l.bothStreams, hasEnded(t.Status) || hasEnded(l.run.Status)
+		s.Both = true
+		s.Done = hasEnded(t.Status) || hasEnded(l.run.Status)
 		if len(l.earlier) > 0 {
 			s.Prefix = runPrefix(t.ID)
 		}

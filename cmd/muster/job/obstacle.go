@@ -11,9 +11,9 @@ const obstacleGrace = 10 * time.Second
 // obstacleWatch decides when to stop waiting for a run that cannot start. The zero value is ready to use.
 type obstacleWatch struct{ since time.Time }
 
-// check returns an error once the leader has advised against waiting for obstacleGrace.
+// check returns an error once the run has had a final obstacle for obstacleGrace.
 func (w *obstacleWatch) check(now time.Time, job string, r run) error {
-	if !r.StopWaiting || r.Obstacle == nil {
+	if !r.Obstacle.Final() {
 		w.since = time.Time{}
 		return nil
 	}

@@ -7,12 +7,12 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-func TestWaitFailsOnlyWhileTheLeaderKeepsAdvisingIt(t *testing.T) {
+func TestWaitFailsOnlyWhileTheObstacleStaysFinal(t *testing.T) {
 	var watch obstacleWatch
 	now := time.Now()
-	for i, step := range []struct{ advised, fails bool }{{}, {}, {advised: true}, {}, {advised: true}, {true, true}} {
+	for i, step := range []struct{ final, fails bool }{{}, {}, {final: true}, {}, {final: true}, {true, true}} {
 		now = now.Add(obstacleGrace)
-		err := watch.check(now, "report", run{Obstacle: &placement.Obstacle{}, StopWaiting: step.advised})
+		err := watch.check(now, "report", run{Obstacle: &placement.Obstacle{AwaitsNodes: !step.final}})
 		if (err != nil) != step.fails {
 			t.Errorf("step %d: got %v", i, err)
 		}

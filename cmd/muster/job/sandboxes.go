@@ -1,7 +1,6 @@
 package job
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,9 +43,6 @@ func newSandboxes(c *cobra.Command, nodes *client.Client) *sandboxes {
 // source returns the location of a task's output.
 func (s *sandboxes) source(t task) logs.Source {
 	framework, err := s.framework()
-	if t.Agent == "" {
-		err = errors.New("the leader runs an earlier release, which does not report items: upgrade it")
-	}
 	sandbox := logsource.SandboxPath(framework, t.ID)
 	return logs.Source{Task: t.ID, Name: t.Host, Agent: t.Agent, Sandbox: sandbox, Err: err}
 }

@@ -24,9 +24,6 @@ func startCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, jobPath(args[0], "runs"), body, &r); err != nil {
 			return err
 		}
-		if len(r.Parameters) < len(parameters) {
-			return fmt.Errorf("run %s started without its parameters, because the leader runs an earlier release", r.ID)
-		}
 		return reportStart(c, nodes, args[0], r)
 	}
 	const short = "Run a job now, with values for its parameters"

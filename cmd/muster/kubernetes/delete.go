@@ -23,7 +23,7 @@ func deleteCommand() *cobra.Command {
 			if err := t.nodes.SendJSON(c.Context(), http.MethodDelete, t.path(), nil, nil); err != nil {
 				return err
 			}
-			volumeclient.PrintUndoNote(c, t.nodes)
+			volumeclient.PrintUndoNote(c)
 			return wait.followAndReport(c, t)
 		})
 	c.Long = `Deletes the pods, nodes, control plane and keys, and the data of all persistent volumes. It asks you

@@ -189,9 +189,6 @@ func (r *reader) fill(ctx context.Context, s *stream) error {
 		if chunk.End > 0 {
 			p.hasOutput.Store(true)
 		}
-		if len(chunk.Data) > 0 && chunk.Times == nil && (p.Timestamps || !p.Until.Time.IsZero()) {
-			p.Warn("--until and --timestamps do not apply to nodes of earlier releases")
-		}
 		s.split(chunk)
 	}
 	return nil

@@ -24,7 +24,7 @@ func checkCommand() *cobra.Command {
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			result, err := check(c.Context(), nodes, args[0], args[1])
 			if err != nil {
-				return explain(err)
+				return err
 			}
 			if err := output.Show(c, result, func(out *output.Printer) { printSteps(out, result) }); err != nil {
 				return err
@@ -144,9 +144,6 @@ func (r remote) locate(ctx context.Context, members apitypes.NodesView, name, te
 func (r remote) Status(ctx context.Context, node diagnose.Node, peers string) (*diagnose.Status, error) {
 	var s diagnose.Status
 	err := r.nodes.GetJSON(ctx, cli.NodePath(diagnose.StatusPath, string(node.ID), url.Values{"peers": {peers}}), &s)
-	if errors.Is(explain(err), errEarlierRelease) {
-		return &diagnose.Status{Node: node.Name, Off: errEarlierRelease.Error()}, nil
-	}
 	isConfined := func(m apitypes.NodeView) bool { return string(m.Peer) == string(node.ID) && m.Confined }
 	if slices.ContainsFunc(r.members.Nodes, isConfined) {
 		s.Node = node.Name

@@ -27,17 +27,14 @@ func run(t *testing.T, args ...string) (string, error) {
 		switch node := r.URL.Query().Get("node"); {
 		case r.URL.Path == "/muster/v1/nodes":
 			_ = feature.WriteJSON(w, apitypes.NodesView{Nodes: []apitypes.NodeView{{Peer: "A", Name: "a"}, {Peer: "O", Name: "old"}}})
-		case node == "O" || node == "old":
-			http.NotFound(w, r)
 		case r.URL.Path == diagnose.ServicesPath:
 			_ = feature.WriteJSON(w, diagnose.ServiceList{Services: []diagnose.Service{{
 				Name: hostile, Backends: []diagnose.Backend{{Backend: netmap.Backend{Task: hostile}}},
 			}}})
 		case node == "*":
 			_ = feature.WriteJSON(w, apitypes.NodeResponses[diagnose.Status]{
-				Nodes: []diagnose.Status{status},
-				Unreachable: []apitypes.UnreachableNode{{Node: "old", Reason: "node old: " + notFound},
-					{Node: "down", Reason: hostile}},
+				Nodes:       []diagnose.Status{status},
+				Unreachable: []apitypes.UnreachableNode{{Node: "down", Reason: hostile}},
 			})
 		default:
 			_ = feature.WriteJSON(w, status)
@@ -56,15 +53,6 @@ func run(t *testing.T, args ...string) (string, error) {
 func TestOutputEscapesNames(t *testing.T) {
 	for _, args := range [][]string{{}, {"a"}, {"services"}, {"services", "/db"}, {"a", "-o", "json"}} {
 		if out, err := run(t, args...); err != nil || strings.Contains(out, "\x1b") || !strings.Contains(out, "[2J") {
-			t.Errorf("network %v: %v, output %q", args, err, out)
-		}
-	}
-}
-
-func TestEarlierReleaseCountsAsOff(t *testing.T) {
-	for _, args := range [][]string{{}, {"old"}, {"check", "a", "old"}} {
-		out, err := run(t, args...)
-		if !strings.Contains(out, errEarlierRelease.Error()) || (err == nil) != (len(args) == 0) {
 			t.Errorf("network %v: %v, output %q", args, err, out)
 		}
 	}

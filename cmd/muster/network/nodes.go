@@ -3,9 +3,7 @@ package network
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -27,9 +25,9 @@ func Command() *cobra.Command {
 	c := cli.Command("network [NODE]", "Show the cluster network: addresses, sites and paths", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if len(args) == 1 && args[0] != "*" {
-				return explain(showNode(c, nodes, args[0]))
+				return showNode(c, nodes, args[0])
 			}
-			return explain(listNodes(c, nodes))
+			return listNodes(c, nodes)
 		})
 	c.Long = `Lists each node's address and site, and how many peers it reaches on a direct and on a relayed path.
 With NODE, it shows that node's path, round trip and traffic for every other node.
@@ -41,33 +39,12 @@ A path is idle until the two nodes exchange traffic. ` + "`muster network check`
 	return c
 }
 
-var errEarlierRelease = errors.New("the node runs an earlier release, which has no cluster network")
-
-// explain returns a clearer error if err means that the node's release does not have the network endpoints.
-func explain(err error) error {
-	status, ok := errors.AsType[*client.StatusError](err)
-	if ok && status.Code == http.StatusNotFound && status.Text == notFound {
-		return errEarlierRelease
-	}
-	return err
-}
-
-const notFound = "404 page not found"
-
-// AllStatuses returns the network status of every node, without the details of each node's peers. A node that runs an
-// earlier release is reported as having the cluster network disabled.
+// AllStatuses returns the network status of every node, without the details of each node's peers.
 func AllStatuses(c *cobra.Command, nodes *client.Client) (all apitypes.NodeResponses[diagnose.Status], err error) {
 	path := cli.NodePath(diagnose.StatusPath, "*", url.Values{"peers": {diagnose.NoPeers}})
 	if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
 		return all, err
 	}
-	all.Unreachable = slices.DeleteFunc(all.Unreachable, func(a apitypes.UnreachableNode) bool {
-		earlier := strings.HasSuffix(a.Reason, notFound)
-		if earlier {
-			all.Nodes = append(all.Nodes, diagnose.Status{Node: a.Node, Off: errEarlierRelease.Error()})
-		}
-		return earlier
-	})
 	slices.SortStableFunc(all.Nodes, func(a, b diagnose.Status) int { return cmp.Compare(a.Node, b.Node) })
 	return all, nil
 }

@@ -35,7 +35,7 @@ func servicesCommand() *cobra.Command {
 			var list diagnose.ServiceList
 			path := cli.NodePath(diagnose.ServicesPath, node, url.Values{"name": {name}})
 			if err := nodes.GetJSON(c.Context(), path, &list); err != nil {
-				return explain(err)
+				return err
 			}
 			if name != "" && len(list.Services) == 0 {
 				return fmt.Errorf("no service is called %q in the network map: see `muster network services`", name)

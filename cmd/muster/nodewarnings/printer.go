@@ -2,13 +2,13 @@ package nodewarnings
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
@@ -63,9 +63,9 @@ func (p *Printer) Print(agents []string) (requested bool) {
 
 	ctx, cancel := context.WithTimeout(p.cmd.Context(), timeout)
 	defer cancel()
-	var list problems.List // an earlier release ignores the parameter, and returns no warnings
+	var list problems.List
 	err := p.nodes.GetJSON(ctx, problems.Path+"?"+query.Encode(), &list)
-	if err != nil && !isUnavailable(err) && p.cmd.Context().Err() == nil {
+	if err != nil && !isDenied(err) && p.cmd.Context().Err() == nil {
 		output.Notef(p.cmd, "warning: failed to check the nodes for problems: %v", err)
 	}
 	p.printGrouped(list.NodeWarnings)
@@ -83,11 +83,9 @@ func (p *Printer) explainWait() (requested bool) {
 	return true
 }
 
-// isUnavailable reports whether the release lacks the route, or the user may not read it.
-func isUnavailable(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusForbidden ||
-		status.Code == http.StatusUnauthorized)
+// isDenied reports whether the user may not read the problems.
+func isDenied(err error) bool {
+	return cli.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden)
 }
 
 // printGrouped prints a warning that several nodes share once.

@@ -1,7 +1,6 @@
 package preview
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,16 +16,10 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// ErrUnsupported means that the cluster cannot compute the effects of a change.
-var ErrUnsupported = errors.New("this node or the leader runs an earlier release")
-
 // Fetch returns the effects that a proposal would have. They are nil only if they are unknown.
 func Fetch(c *cobra.Command, nodes *client.Client, p reachapi.Proposal) ([]reach.Effect, error) {
 	var report reachapi.Report
 	err := nodes.SendJSON(c.Context(), http.MethodPost, reachapi.Path, p, &report)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return nil, ErrUnsupported
-	}
 	return report.Reach, err
 }
 

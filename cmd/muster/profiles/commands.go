@@ -112,7 +112,7 @@ func listCommand() *cobra.Command {
 	c := cli.QueryCommand("list", "List the profiles; later ones take precedence", func(c *cobra.Command, nodes *client.Client) error {
 		var list []profile.Profile
 		if err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &list); err != nil {
-			return cli.ExplainOlderRelease(err, "stored settings")
+			return err
 		}
 		return output.Show(c, list, func(out *output.Printer) {
 			if len(list) == 0 {

@@ -22,9 +22,9 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 	var stored []profile.Profile
 	err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &stored)
 	if err != nil {
-		return cli.ExplainOlderRelease(err, "stored settings")
+		return err
 	}
-	query, err := policyQuery(c, nodes)
+	query, err := policyQuery(c)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 func checkNameIsFree(c *cobra.Command, nodes *client.Client, name string, patch profile.Patch) error {
 	var stored []profile.Profile
 	if err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &stored); err != nil {
-		return cli.ExplainOlderRelease(err, "stored settings")
+		return err
 	}
 	if slices.ContainsFunc(stored, func(old profile.Profile) bool {
 		next := patched(old, patch)

@@ -28,7 +28,7 @@ func TestNarrowerSelectorNeedsConfirmationAtTerminal(t *testing.T) {
 		{"--node a", loss, strings.NewReader("y\n"), true, warning},
 		{"--node a --yes", loss, strings.NewReader(""), true, warning},
 		{"--node a", loss, script, true, warning},
-		{"--node a", "", strings.NewReader(""), false, "nodes that no longer match"}, // an earlier release
+		{"--node a", "", strings.NewReader(""), false, "nodes that no longer match"}, // the preview fails
 		{"--all", `{"reach":[]}`, strings.NewReader(""), true, "No node gains"},
 		{"--node a --dry-run", loss, script, false, "(b):\n    - profile p"},
 		{"--node=", loss, script, false, "a name is missing"},

@@ -30,7 +30,7 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 	}
 	var selected profile.Selection
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, profile.RolloutPath+suffix, s, &selected); err != nil {
-		return true, cli.ExplainOlderRelease(err, "stored settings")
+		return true, err
 	}
 	if !cli.Waits(c) {
 		return true, output.Result(c, selected, "The rollout continues: see `muster rollout status settings`.")
@@ -53,7 +53,7 @@ func loadRollout(c *cobra.Command, nodes *client.Client) (rolloutclient.Report, 
 			out.Table([]string{"NODE", "STATE", "MESSAGE"}, rows)
 		}
 		out.Line("%s", summarizeRollout(r))
-	}}, cli.ExplainOlderRelease(err, "stored settings")
+	}}, err
 }
 
 func summarizeRollout(r profile.Rollout) string {
@@ -77,19 +77,13 @@ func summarizeRollout(r profile.Rollout) string {
 func sendChange(c *cobra.Command, nodes *client.Client, method, path string, body any) (profile.Selection, error) {
 	var s profile.Selection
 	err := nodes.SendJSON(c.Context(), method, path, body, &s)
-	if method == http.MethodDelete { // status 404 refers to the profile
-		return s, err
-	}
-	return s, cli.ExplainOlderRelease(err, "stored settings")
+	return s, err
 }
 
 // policyQuery returns the query, with its question mark, for a command's rollout flags.
-func policyQuery(c *cobra.Command, nodes *client.Client) (string, error) {
+func policyQuery(c *cobra.Command) (string, error) {
 	policy, given, err := rolloutclient.PolicyOf(c)
 	if err != nil || !given {
-		return "", err
-	}
-	if _, err := rolloutclient.List(c, nodes); err != nil { // an earlier release would ignore the parameter
 		return "", err
 	}
 	text, err := json.Marshal(policy)

@@ -17,7 +17,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 )
@@ -97,7 +96,7 @@ func writeBundle(c *cobra.Command, w io.Writer, parts []bundlePart) error {
 			return context.Cause(c.Context())
 		}
 		if err != nil {
-			err = cli.DescribeError(resolve.ExplainMissingRoute(err, "the node"), p.from)
+			err = cli.DescribeError(err, p.from)
 			output.Fprintf(io.MultiWriter(&missing, c.ErrOrStderr()), "%s is missing: %v\n", p.name, err)
 		} else if err := addFile(archive, p.name, data); err != nil {
 			return err

@@ -73,7 +73,7 @@ func TestBundleHasOnlySanitizedFilesInItsDirectory(t *testing.T) {
 		t.Errorf("got the files %s, %v", names, err)
 	}
 	text, err := exec.Command("tar", "-xzOf", file).Output()
-	if regexp.MustCompile("\x1b|hunter2").Match(text) || !bytes.Contains(text, []byte("system.txt is missing: the node runs an earlier")) {
+	if regexp.MustCompile("\x1b|hunter2").Match(text) || !bytes.Contains(text, []byte("system.txt is missing: ")) {
 		t.Errorf("got %q, %v", text, err)
 	}
 }

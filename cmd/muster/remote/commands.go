@@ -40,7 +40,7 @@ func nodeCommand(use, short string, run func(*cobra.Command, *client.Client, []s
 			}
 			n, err := findNode(c.Context(), nodes, args[0])
 			if err == nil {
-				err = resolve.ExplainMissingRoute(run(c, nodes.AgentOf(string(n.Peer)), args[1:]), "node "+n.Name)
+				err = run(c, nodes.AgentOf(string(n.Peer)), args[1:])
 			}
 			return cli.DescribeError(err, nodes)
 		},

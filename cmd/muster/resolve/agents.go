@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -82,8 +81,6 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (t Target, er
 		case n.Hostname == "" && !n.Alive:
 			return false, fmt.Errorf("node %s is unresponsive and has no agent: if it is lost, run `muster node rm %s`",
 				n.Name, n.Peer)
-		case n.Hostname == "":
-			return false, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node list -o wide`", n.Name)
 		}
 		return n.Role != "gateway", fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet",
 			n.Identifiers())
@@ -153,12 +150,9 @@ func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []api
 	return out, bare, nil
 }
 
-// Nodes returns the members of the cluster. It returns an empty view if the server does not have this endpoint.
+// Nodes returns the members of the cluster.
 func Nodes(ctx context.Context, nodes *client.Client) (view apitypes.NodesView, err error) {
 	err = nodes.GetJSON(ctx, "/muster/v1/nodes", &view)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		err = nil
-	}
 	return view, err
 }
 

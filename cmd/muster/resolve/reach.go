@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -14,18 +13,20 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/offers/mesos/agent"
-	"muster/offers/mesos/master"
 )
 
-// AgentClient returns a client for the AgentClient of the agent with the given ID. Requests are proxied through the
-// connected node. If an older version does not support proxying, the client connects to the agent's address directly.
+// AgentClient returns a client for the API of the agent with the given ID. Requests are proxied through the connected
+// node.
 func AgentClient(c *cobra.Command, nodes *client.Client, id string) (agent *client.Client, err error) {
 	err = cli.Retry(c.Context(), gossipTimeout, func() (again bool, err error) {
-		if agent, err = tryAgentAPI(c, nodes, id); err != nil || agent != nil {
+		view, err := Nodes(c.Context(), nodes)
+		if err != nil {
 			return false, err
 		}
-		return true, fmt.Errorf("cannot reach agent %s: it is not registered, and no known node runs it", id)
+		if agent, err = findProxy(c, nodes, view, id); agent != nil {
+			return false, err
+		}
+		return true, fmt.Errorf("cannot reach agent %s: no known node runs it", id)
 	})
 	return agent, err
 }
@@ -49,7 +50,7 @@ func NewAgentClients(c *cobra.Command, nodes *client.Client) *AgentClients {
 func (a *AgentClients) Get(id string) (*client.Client, error) {
 	connect, _ := a.agents.LoadOrStore(id, sync.OnceValues(func() (agent *client.Client, err error) {
 		if view, failed := a.view(); failed == nil { // otherwise AgentClient lists the nodes again
-			agent, err = tryProxy(a.cmd, a.nodes, view, id)
+			agent, err = findProxy(a.cmd, a.nodes, view, id)
 		}
 		if agent == nil {
 			agent, err = AgentClient(a.cmd, a.nodes, id)
@@ -62,52 +63,14 @@ func (a *AgentClients) Get(id string) (*client.Client, error) {
 	return connect.(func() (*client.Client, error))()
 }
 
-// tryProxy returns a client that reaches an agent through the connected node, or nil.
-func tryProxy(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, id string) (*client.Client, error) {
-	for _, n := range view.Nodes {
-		if n.AgentID != id {
-			continue
-		}
-		through := nodes.AgentOf(string(n.Peer))
-		if err := CheckResponsive(c.Context(), through); err == nil || !proxyUnsupported(err) {
-			return through, err
-		}
-	}
-	return nil, nil
-}
-
-// tryAgentAPI makes one attempt to get a client for an agent's AgentClient. It returns nil if the agent's ID is not
-// known yet.
-func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
-	view, err := Nodes(c.Context(), nodes)
-	if err != nil {
-		return nil, err
-	}
-	if agent, err := tryProxy(c, nodes, view, id); agent != nil {
-		return agent, err
-	}
-	// A confined node could pretend to be of an older version, to receive the credentials.
-	if slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Confined }) {
+// findProxy returns a client that reaches an agent through the connected node, or nil if no node in view runs it.
+func findProxy(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, id string) (*client.Client, error) {
+	at := slices.IndexFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.AgentID == id })
+	if at < 0 {
 		return nil, nil
 	}
-	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
-	if err != nil {
-		return nil, err
-	}
-	for _, a := range r.GetGetAgents().GetAgents() {
-		if a.GetAgentInfo().GetId().GetValue() != id {
-			continue
-		}
-		itself, err := nodes.At(cli.AgentAddress(a.GetPid()))
-		if err != nil {
-			return nil, err
-		}
-		// Verify the agent ID, because an address such as 127.0.0.1 may lead to a different agent from this machine.
-		if r, err := itself.Agent(c.Context(), &agent.Call{Type: agent.Call_GET_AGENT.Enum()}); err == nil && r.GetGetAgent().GetAgentInfo().GetId().GetValue() == id {
-			return itself, nil
-		}
-	}
-	return nil, nil
+	through := nodes.AgentOf(string(view.Nodes[at].Peer))
+	return through, CheckResponsive(c.Context(), through)
 }
 
 // CheckResponsive returns an error if the agent does not respond to a health check.
@@ -119,18 +82,4 @@ func CheckResponsive(ctx context.Context, agent *client.Client) error {
 		return err
 	}
 	return body.Close()
-}
-
-// proxyUnsupported reports whether err means that agent calls cannot be proxied, because one of the two nodes involved
-// runs an older version.
-func proxyUnsupported(err error) bool {
-	return cli.HasStatus(err, http.StatusNotFound, http.StatusNotImplemented)
-}
-
-// ExplainMissingRoute replaces the error of a node that does not have the requested route of the agent API.
-func ExplainMissingRoute(err error, node string) error {
-	if proxyUnsupported(err) {
-		return fmt.Errorf("%s runs an earlier release that lacks this feature: upgrade it", node)
-	}
-	return err
 }

@@ -30,8 +30,8 @@ func TestClientsDoNotConnectToConfinedNodes(t *testing.T) {
 	defer nodes.Close()
 	c := &cobra.Command{}
 	c.SetContext(t.Context())
-	if agent, err := tryAgentAPI(c, nodes, "a"); agent != nil || err != nil {
-		t.Errorf("tryAgentAPI = %v, %v; want no client", agent, err)
+	if agent, err := AgentClient(c, nodes, "a"); err == nil {
+		t.Errorf("AgentClient = %v, want an error", agent)
 	}
 	if others, err := nodes.Others(t.Context()); len(others) > 0 || err != nil {
 		t.Errorf("Others = %v, %v; want none", others, err)

@@ -94,7 +94,7 @@ func SelectOfService(c *cobra.Command, nodes *client.Client, service string) (s 
 	}
 	if err != nil && s.Filtered {
 		return nil, err
-	} else if err != nil && !errors.Is(err, cli.ErrNoNodeTable) {
+	} else if err != nil {
 		s.Warning = "failing instances may be missing: " + err.Error()
 	}
 	for _, n := range s.View.Nodes {

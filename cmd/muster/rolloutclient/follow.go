@@ -56,13 +56,6 @@ func (s Subject) ShowOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 		if err != nil {
 			return err
 		}
-		if next.State == waves.None && c.Name() == string(waves.Rollback) {
-			if _, err := List(c, nodes); err != nil {
-				output.Notef(c, "The leader now runs the earlier release, which does not continue the rollback. "+
-					"Check the versions with `muster node list`.")
-				return r.show(c, true)
-			}
-		}
 		if !next.Started.Equal(r.Started) {
 			return fmt.Errorf("the %s was canceled or replaced", s.Kind)
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // Subject adapts one kind of rollout to the shared commands. Upgrades and settings have their own routes and JSON
-// output, which earlier releases also serve.
+// output.
 type Subject struct {
 	Kind waves.Kind
 	// Load returns the current progress.
@@ -48,14 +48,11 @@ func RejectActions(kind waves.Kind) cobra.PositionalArgs {
 // List returns the rollouts of all kinds.
 func List(c *cobra.Command, nodes *client.Client) (all []waves.Rollout, err error) {
 	err = nodes.GetJSON(c.Context(), waves.Path, &all)
-	return all, cli.ExplainOlderRelease(err, "this command or flag")
+	return all, err
 }
 
 // Post starts or controls the rollout, and follows it.
 func (s Subject) Post(c *cobra.Command, nodes *client.Client, path string, body any) error {
-	if _, err := List(c, nodes); err != nil { // an earlier release would reject a dry run with a misleading message
-		return err
-	}
 	if cli.IsDryRun(c) {
 		path += "?dryRun=true"
 	}

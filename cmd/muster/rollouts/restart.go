@@ -70,9 +70,6 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 }
 
 func rebootEffects(c *cobra.Command, nodes *client.Client, request waves.RestartRequest) ([]string, error) {
-	if _, err := rolloutclient.List(c, nodes); err != nil { // explains an earlier release
-		return nil, err
-	}
 	var r waves.Rollout
 	path := waves.Path + "/" + string(waves.Reboot) + "?dryRun=true"
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, path, request, &r); err != nil {

@@ -3,26 +3,21 @@ package service
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/network/dns"
 )
 
-// getAddresses returns the addresses that the web UI shows too. A leader that lacks the route reports none.
+// getAddresses returns the addresses that the web UI shows too.
 func getAddresses(c *cobra.Command, nodes *client.Client, id string) (marathon.Addresses, error) {
 	var overview struct{ Addresses marathon.Addresses }
 	err := nodes.GetJSON(c.Context(), "/muster/v1/browse/service?id="+url.QueryEscape(id), &overview)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return marathon.Addresses{}, nil
-	}
 	return overview.Addresses, err
 }
 

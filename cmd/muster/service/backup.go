@@ -113,10 +113,6 @@ func backUpService(c *cobra.Command, nodes *client.Client, args []string) error 
 		Service: args[0], Index: indexOf(c), Host: host, Download: file != "", To: remote,
 		Secret: c.Flag("secret").Value.String(), KeySecret: keySecretOf(c),
 	}
-	usesSchedule := len(args) == 1 && r.Secret+r.KeySecret == ""
-	if coversWriter(c) && (!usesSchedule || len(trackedVolumes(c, nodes, args[0])) == 0) {
-		warnOfEarlierLeader(c, nodes, args[0])
-	}
 
 	name := volumeclient.PlainName(definition.Path(args[0], "/"))
 	return saveBackup(c, file, name, "the instance", func(data io.Writer) (wire.Result, error) {
@@ -127,12 +123,7 @@ func backUpService(c *cobra.Command, nodes *client.Client, args []string) error 
 // requestBackup applies --single-volume to a request, and sends it.
 func requestBackup(c *cobra.Command, nodes *client.Client, r marathon.BackupRequest, data io.Writer) (wire.Result, error) {
 	if !coversWriter(c) {
-		single := r
-		single.GroupVolumes = new(false)
-		result, err := awaitFrames(c, nodes, "/v2/backups", single, data)
-		if !errors.Is(err, volumeclient.ErrNoMoveAPI) { // an earlier leader writes one volume to each archive anyway
-			return result, err
-		}
+		r.GroupVolumes = new(false)
 	}
 	return awaitFrames(c, nodes, "/v2/backups", r, data)
 }
@@ -220,7 +211,7 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 		host = agent.Hostname
 	}
 	all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return v.Index == nil || v.Host != host })
-	if slices.ContainsFunc(all, func(v marathon.VolumeSet) bool { return v.Live }) { // earlier leaders do not report it
+	if slices.ContainsFunc(all, func(v marathon.VolumeSet) bool { return v.Live }) {
 		all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return !v.Live })
 	}
 	if len(all) != 1 {

@@ -11,32 +11,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func TestOmittedGroupVolumesAreReported(t *testing.T) {
-	api := http.NewServeMux()
-	api.HandleFunc("/v2/apps/db", func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"app": {"id": "/db", "container": {"volumes": [{"groupVolume": "compose/data/f"}]}}}`)
-	})
-	api.HandleFunc("/muster/v1/nodes", func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"leader": "a", "nodes": [{"peer": "a", "format": 6}]}`)
-	})
-	server := httptest.NewServer(api)
-	defer server.Close()
-	t.Setenv("MUSTER_API", server.URL)
-	t.Setenv("MUSTER_CA", "")
-	for c, want := range map[*cobra.Command]string{
-		backupCommand():  "the leader runs an earlier release, so the backup omits",
-		restoreCommand(): "the leader runs an earlier release, so the restore omits",
-	} {
-		var out strings.Builder
-		c.SetOut(&out)
-		c.SetErr(&out)
-		c.SetArgs([]string{"db"})
-		if err := c.ExecuteContext(t.Context()); !strings.Contains(out.String(), want) {
-			t.Errorf("%s: got %q and %v, want a warning", c.Name(), &out, err)
-		}
-	}
-}
-
 func TestGroupVolumeIsTransferredOnWorkerOnlyByName(t *testing.T) {
 	var sent atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

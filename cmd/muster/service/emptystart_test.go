@@ -14,7 +14,7 @@ func TestRunWarnsIfAServiceHasBackupsButNoVolumes(t *testing.T) {
 	} {
 		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, "{"+state+"}")
-		}, file, "run", "-d", "-")
+		}, file, "run", "--wait=false", "-")
 		if err != nil || strings.Contains(out, "`muster volume restore /shop/db`") != want {
 			t.Errorf("%s: got %q, %v, want a warning: %v", state, out, err, want)
 		}

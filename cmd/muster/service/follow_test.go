@@ -36,7 +36,7 @@ func TestRunWarnsIfGlobalServiceMatchesNoNode(t *testing.T) {
 				fmt.Fprint(w, `[]`)
 				return
 			}
-			fmt.Fprintf(w, `{"muster_format":4,"app":{"id":"/a","instances":%d,"tasks":[],"globalStatus":{}}}`, instances)
+			fmt.Fprintf(w, `{"app":{"id":"/a","instances":%d,"assessment":{},"tasks":[],"globalStatus":{}}}`, instances)
 		}, "id: /a\nmode: global", "run", "-")
 		if err != nil || strings.Contains(out, "/a runs on no node") != want {
 			t.Errorf("%d instances: got %q and the error %v, want a warning: %t", instances, out, err, want)

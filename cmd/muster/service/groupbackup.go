@@ -85,7 +85,7 @@ func findGroupCopy(c *cobra.Command, nodes *client.Client, name string) (g group
 		return g, err
 	}
 	if !slices.ContainsFunc(all.Nodes, func(n apitypes.NodeVolumes) bool { return n.Node == target.Node }) {
-		return g, fmt.Errorf("--node %s does not respond, or runs an earlier release", g.node)
+		return g, fmt.Errorf("--node %s does not respond", g.node)
 	}
 	v := copies[target.Node]
 	g.node, g.agent, g.Lineage, g.Generation, g.inUse = target.Node, target.ID, v.Lineage, v.Generation, v.InUse
@@ -97,15 +97,8 @@ func (g groupCopy) url(c *cobra.Command, route, place, location string) string {
 	return route + "?" + url.Values{
 		"group": {g.Group}, "name": {g.Name}, "lineage": {g.Lineage}, "generation": {strconv.FormatUint(g.Generation, 10)},
 		"agentId": {g.agent}, place: {location}, "secret": {c.Flag("secret").Value.String()},
-	}.Encode() + keySecretParameter(c)
-}
-
-// keySecretParameter is empty without --key-secret, because earlier releases reject the parameter.
-func keySecretParameter(c *cobra.Command) string {
-	if keySecretOf(c) == "" {
-		return ""
-	}
-	return "&keySecret=" + url.QueryEscape(keySecretOf(c))
+		"keySecret": {keySecretOf(c)},
+	}.Encode()
 }
 
 func backUpGroupVolume(c *cobra.Command, nodes *client.Client, args []string) error {

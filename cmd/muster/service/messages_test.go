@@ -9,7 +9,7 @@ import (
 
 func TestShowMarksTasksOnUnresponsiveNodes(t *testing.T) {
 	out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"app":{"id":"/a","instances":1,"tasks":[{"state":"TASK_STAGING","host":"n","unresponsive":true}]}}`)
+		fmt.Fprint(w, `{"app":{"id":"/a","instances":1,"assessment":{},"tasks":[{"state":"TASK_STAGING","host":"n","unresponsive":true}]}}`)
 	}, "", "show", "a")
 	if err != nil || !strings.Contains(out, "STAGING, node unresponsive") {
 		t.Errorf("got %q and %v", out, err)
@@ -17,7 +17,8 @@ func TestShowMarksTasksOnUnresponsiveNodes(t *testing.T) {
 }
 
 func TestChangeOfOneServiceIgnoresTheWorkThatItTakesOver(t *testing.T) {
-	const ready = `{"id":"/a","instances":1,"tasks":[{"state":"TASK_RUNNING"}]}`
+	const ready = `{"id":"/a","instances":1,"tasks":[{"state":"TASK_RUNNING"}],
+		"assessment":{"rolledOut":true,"progress":"1 of 1 ready"}}`
 	for _, command := range []string{"rollback a 2030-01-01T00:00:00Z", "restart a", "scale a 1", "run -"} {
 		out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {

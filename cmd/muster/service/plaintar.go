@@ -11,7 +11,7 @@ import (
 	"muster/node/volumes/archive"
 )
 
-// convertPlainTar replaces a tar or tar.gz file with a temporary backup, which nodes of all releases can restore.
+// convertPlainTar replaces a tar or tar.gz file with a temporary backup.
 func (a *archiveFile) convertPlainTar() error {
 	a.buffered = bufio.NewReaderSize(a.File, archive.HeadSize)
 	head, err := a.buffered.Peek(magic.HeadSize)

@@ -15,7 +15,7 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// plan is the API's response to a dry run. A node of an older release does not include the list of changes.
+// plan is the API's response to a dry run.
 type plan struct {
 	Steps   []marathon.Step
 	Changes []marathon.DefinitionChange

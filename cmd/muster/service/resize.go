@@ -61,10 +61,8 @@ func getAdvice(
 	switch u, err := queryUsage(c, nodes, a, minHistoryQuery(c, minHistory)); {
 	case err != nil:
 		return nil, err
-	case u.Incomplete:
-		return nil, fmt.Errorf("%s: %s", a.ID, incompleteHistory)
-	case len(u.Days) == 0: // an earlier release recommends values without knowing the peak
-		return nil, fmt.Errorf("%s has no usage history: it has not run yet, or its nodes or the leader need an upgrade", a.ID)
+	case len(u.Days) == 0:
+		return nil, fmt.Errorf("%s has no usage history: it has not run yet", a.ID)
 	case u.Recommended == nil:
 		return nil, fmt.Errorf("%s has too little history: %s; if that includes its peak load, lower --min-history",
 			a.ID, describeShortHistory(u.HistorySeconds, minHistory))

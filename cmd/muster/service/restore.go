@@ -84,13 +84,8 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 	if r.Host, err = resolveNodeOrHost(c, nodes, args[0]); err != nil {
 		return err
 	}
-	switch {
-	case f.singleVolume:
+	if f.singleVolume {
 		r.GroupVolumes = new(false)
-	case len(args) == 1 && len(trackedVolumes(c, nodes, args[0])) > 0:
-		r.GroupVolumes = new(true) // for a leader of 0.6.0
-	default:
-		warnOfEarlierLeader(c, nodes, args[0])
 	}
 
 	var upload volumeclient.Uploader
@@ -108,10 +103,6 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 	}
 
 	m, err := f.start(c, nodes, r)
-	if errors.Is(err, volumeclient.ErrNoMoveAPI) && r.Head != nil { // an earlier leader knows only archives of one volume
-		r.Head = nil
-		m, err = f.start(c, nodes, r)
-	}
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,12 @@ import (
 // execute runs `muster service ARGS` against a fake API and returns everything that it prints.
 func execute(t *testing.T, api http.HandlerFunc, stdin string, args ...string) (string, error) {
 	t.Helper()
-	server := httptest.NewServer(api)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(gate.Header, fmt.Sprint(gate.Current))
+		if r.URL.Path != "/health" {
+			api(w, r)
+		}
+	}))
 	defer server.Close()
 	t.Setenv("MUSTER_API", server.URL)
 	t.Setenv("MUSTER_CA", "")
@@ -45,7 +50,7 @@ func TestRunSendsValuesAsTyped(t *testing.T) {
 				t.Error(err)
 			}
 			io.WriteString(w, "{}")
-		}, file, "run", "-d", "-")
+		}, file, "run", "--wait=false", "-")
 		if err != nil || string(got) != want {
 			t.Errorf("%q: got %s, %v, want %s", file, got, err, want)
 		}
@@ -74,7 +79,7 @@ func TestUnknownFieldsAreRejectedWithSuggestions(t *testing.T) {
 			}
 		}
 	}
-	out, err := execute(t, acceptAll, file, "run", "-d", "--allow-unknown-fields", "-")
+	out, err := execute(t, acceptAll, file, "run", "--wait=false", "--allow-unknown-fields", "-")
 	if err != nil || !strings.Contains(out, `warning: <stdin>:3: unknown field "image"`) {
 		t.Errorf("with --allow-unknown-fields: got %q, %v, want a warning about the unknown field", out, err)
 	}
@@ -95,8 +100,7 @@ func TestExampleServicesHaveNoUnknownFields(t *testing.T) {
 		if strings.Contains(string(text), "\nrun:") || filepath.Base(name) == "compose.yaml" { // a job or a Compose file
 			continue
 		}
-		current := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"muster_format":%d}`, gate.Current) }
-		if _, err := execute(t, current, "", "run", "-d", name); err != nil {
+		if _, err := execute(t, acceptAll, "", "run", "--wait=false", name); err != nil {
 			t.Error(err)
 		}
 	}
@@ -106,34 +110,8 @@ func TestRunPrintsTheWarningsOfTheAPI(t *testing.T) {
 	out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Warning", `299 muster "port \"80\" is shared"`)
 		acceptAll(w, r)
-	}, "id: a", "run", "-d", "-")
+	}, "id: a", "run", "--wait=false", "-")
 	if err != nil || !strings.HasPrefix(out, "muster: warning: port \"80\" is shared\n") {
 		t.Errorf("got %q, %v", out, err)
-	}
-}
-
-func TestRunRejectsFieldsThatAnEarlierLeaderIgnores(t *testing.T) {
-	for file, field := range map[string]string{
-		"{id: a, mode: global}":                              "mode",
-		"{id: a, upgradeStrategy: {canary: 1}}":              "upgradeStrategy.canary",
-		"{id: g, apps: [{id: a, initSteps: [{cmd: init}]}]}": "initSteps",
-		"{id: a, mode: replicated}":                          "",
-	} {
-		deployed := false
-		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/v2/moves" {
-				http.Error(w, `{"message": "there is no such endpoint"}`, http.StatusNotFound)
-				return
-			}
-			deployed = deployed || r.Method == http.MethodPut
-			acceptAll(w, r)
-		}, file, "run", "-d", "-")
-		if rejected := err != nil && strings.Contains(err.Error(), `"`+field+`"`); rejected != (field != "") ||
-			deployed == rejected {
-			t.Errorf("%s: got %v, deployed: %v", file, err, deployed)
-		}
-		if _, err := execute(t, acceptAll, file, "run", "-d", "-"); err != nil {
-			t.Errorf("%s with a current leader: %v", file, err)
-		}
 	}
 }

@@ -123,8 +123,6 @@ func savingsRow(w savings.Row) []string {
 	}
 	if w.Recommended != nil {
 		recommended = format(w.Recommended.Resources)
-	} else if w.Incomplete {
-		recommended = "upgrade its nodes"
 	}
 	if w.Revocable {
 		waste = "revocable"

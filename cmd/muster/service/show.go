@@ -2,7 +2,6 @@ package service
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -25,7 +24,6 @@ func listCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), "/v2/apps"+serviceclient.WithPods+"&embed=apps.failures&embed=apps.assessment", &all); err != nil {
 			return err
 		}
-		serviceclient.FillAssessments(c.Context(), nodes, all.Apps...)
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
@@ -75,14 +73,13 @@ func showCommand() *cobra.Command {
 			return err
 		}
 		volumes, err := serviceclient.GetVolumes(c, nodes, a.ID)
-		if err != nil && !errors.Is(err, serviceclient.ErrNoVolumeAPI) {
+		if err != nil {
 			return err
 		}
 		moves, backups, err := getTransfers(c, nodes, a)
 		if err != nil {
 			return err
 		}
-		serviceclient.FillAssessments(c.Context(), nodes, a)
 		at, err := getAddresses(c, nodes, a.ID)
 		if err != nil {
 			return err

@@ -16,7 +16,7 @@ func TestShowPrintsImageAndCommand(t *testing.T) {
 		`"pod": {"containers": [{"name": "a", "image": {"id": "redis"}}, {"name": "b"}]}`: "container a (image redis) container b",
 	} {
 		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"app": {"id": "/web", "tasks": [], %s}}`, fields)
+			fmt.Fprintf(w, `{"app": {"id": "/web", "tasks": [], "assessment": {}, %s}}`, fields)
 		}, "", "show", "web")
 		if err != nil || !strings.HasPrefix(strings.Join(strings.Fields(out), " "), "service /web "+want+" state ") {
 			t.Errorf("%s: got %v, want the rows %q:\n%s", fields, err, want, out)
@@ -24,7 +24,7 @@ func TestShowPrintsImageAndCommand(t *testing.T) {
 	}
 }
 
-func TestListInPipeKeepsTheOlderStatusWords(t *testing.T) {
+func TestListInPipeHasFixedStatusWords(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"instances": 0, "assessment": {"condition": "stopped"}`:                                    "-",
 		`"quarantine": "bad", "assessment": {"condition": "down"}`:                                  "quarantined: bad",
@@ -39,17 +39,14 @@ func TestListInPipeKeepsTheOlderStatusWords(t *testing.T) {
 	}
 }
 
-func TestListMakesOneRequestUnlessTheLeaderIsOlder(t *testing.T) {
-	const assessment = `, "assessment": {"condition": "down", "reason": "it exits", "ready": 2}`
-	for fields, want := range map[string]int{assessment: 1, "": 2} {
-		requests := 0
-		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
-			requests++
-			fmt.Fprintf(w, `{"apps": [{"id": "/web", "instances": 3, "tasks": []%s}],
-				"rows": [{"id": "/web", "condition": "down", "why": "it exits", "ready": 2}]}`, fields)
-		}, "", "list")
-		if err != nil || !strings.Contains(out, " 2/3 ") || !strings.Contains(out, "down: it exits") || requests != want {
-			t.Errorf("got %v after %d requests, want %d:\n%s", err, requests, want, out)
-		}
+func TestListMakesOneRequest(t *testing.T) {
+	requests := 0
+	out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+		requests++
+		fmt.Fprint(w, `{"apps": [{"id": "/web", "instances": 3, "tasks": [],
+			"assessment": {"condition": "down", "reason": "it exits", "ready": 2}}]}`)
+	}, "", "list")
+	if err != nil || !strings.Contains(out, " 2/3 ") || !strings.Contains(out, "down: it exits") || requests != 1 {
+		t.Errorf("got %v after %d requests:\n%s", err, requests, out)
 	}
 }

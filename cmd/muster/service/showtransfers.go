@@ -2,7 +2,6 @@ package service
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/url"
 	"time"
@@ -66,9 +65,6 @@ func getTransfers(
 		return nil, nil, nil
 	}
 	moves, err := volumeclient.GetMoves(c, nodes, a.ID)
-	if errors.Is(err, volumeclient.ErrNoMoveAPI) {
-		return nil, nil, nil
-	}
 	var response struct{ Backups []marathon.BackupStatus }
 	if err == nil && a.Backup != nil {
 		err = nodes.GetJSON(c.Context(), "/v2/backups?"+url.Values{"service": {a.ID}, "related": {"true"}}.Encode(),

@@ -32,7 +32,6 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err != nil {
 		return err
 	}
-	detach := !cli.Waits(c)
 	if err := volumeclient.CheckErase(c, wipe, "--wipe"); err != nil {
 		return err
 	}
@@ -63,48 +62,29 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 	}
 
 	if !wipe {
-		return deleteAndFollow(c, nodes, ids, detach)
+		return deleteAndFollow(c, nodes, ids)
 	}
-	return volumeclient.Delete(c, nodes, scope, func() error { return deleteAndFollow(c, nodes, ids, detach) })
+	return volumeclient.Delete(c, nodes, scope, func() error { return deleteAndFollow(c, nodes, ids) })
 }
 
-func deleteAndFollow(c *cobra.Command, nodes *client.Client, ids []string, detach bool) error {
-	started, err := deleteServices(c, nodes, ids)
-	if err != nil {
+// deleteAndFollow deletes the services in a single deployment.
+func deleteAndFollow(c *cobra.Command, nodes *client.Client, ids []string) error {
+	const query = "?force=true&pods=true"
+	path := serviceclient.AppPath(ids[0]) + query
+	if len(ids) > 1 {
+		path = "/v2/apps" + query + "&" + url.Values{"id": ids}.Encode()
+	}
+	var d serviceclient.Deployment
+	if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &d); err != nil {
 		return err
 	}
-	for _, d := range started {
-		if d.Deleted = ids; !detach {
-			if err := serviceclient.Follow(c, nodes, d); err != nil {
-				return err
-			}
-		}
+	if !cli.Waits(c) {
+		return output.Show(c, d, d.PrintDetached)
 	}
-	last := started[len(started)-1]
-	return output.Show(c, last, func(out *output.Printer) {
-		if detach {
-			last.PrintDetached(out)
-		}
-	})
-}
 
-// deleteServices deletes the services in a single deployment. If the node runs an older release, it starts a separate
-// deployment for each service.
-func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]serviceclient.Deployment, error) {
-	const query = "?force=true&pods=true"
-	var d serviceclient.Deployment
-	if len(ids) > 1 {
-		err := nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/apps"+query+"&"+url.Values{"id": ids}.Encode(), nil, &d)
-		if !cli.HasStatus(err, http.StatusMethodNotAllowed) {
-			return []serviceclient.Deployment{d}, err
-		}
+	d.Deleted = ids
+	if err := serviceclient.Follow(c, nodes, d); err != nil {
+		return err
 	}
-	var started []serviceclient.Deployment
-	for _, id := range ids {
-		if err := nodes.SendJSON(c.Context(), http.MethodDelete, serviceclient.AppPath(id)+query, nil, &d); err != nil {
-			return nil, fmt.Errorf("%s: %w", id, cli.FormatAPIError(err))
-		}
-		started = append(started, d)
-	}
-	return started, nil
+	return output.Show(c, d, func(*output.Printer) {})
 }

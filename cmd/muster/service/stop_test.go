@@ -12,22 +12,18 @@ import (
 
 func TestStopDeletesAllServicesInOneDeployment(t *testing.T) {
 	for _, c := range []struct {
-		args    string
-		oldNode bool
-		want    []string
+		args string
+		want []string
 	}{
-		{"a b /a", false, []string{"/v2/apps[/a /b]"}},
-		{"a b", true, []string{"/v2/apps[/a /b]", "/v2/apps/a[]", "/v2/apps/b[]"}},
-		{"a missing", false, nil},
+		{"a b /a", []string{"/v2/apps[/a /b]"}},
+		{"a", []string{"/v2/apps/a[]"}},
+		{"a missing", nil},
 	} {
 		var deletes []string
 		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case r.Method == http.MethodDelete:
 				deletes = append(deletes, fmt.Sprint(r.URL.Path, r.URL.Query()["id"]))
-				if c.oldNode && r.URL.Path == "/v2/apps" {
-					w.WriteHeader(http.StatusMethodNotAllowed)
-				}
 				io.WriteString(w, `{"deploymentId": "d"}`)
 			case r.URL.Path == "/v2/deployments": // the deployment never finishes, because it took over a service of an overridden deployment
 				io.WriteString(w, `[{"id": "d", "currentStep": 2, "steps": [{"actions": [{"action": "StopApplication"}]},

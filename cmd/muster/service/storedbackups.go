@@ -17,7 +17,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/marathon"
@@ -58,7 +57,7 @@ func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyR
 	for _, warning := range response.Warnings {
 		output.Notef(c, "the list may be incomplete: %s", warning)
 	}
-	return response.Backups, volumeclient.ExplainMissingAPI(err)
+	return response.Backups, err
 }
 
 func backupsCommand() *cobra.Command {

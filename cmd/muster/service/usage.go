@@ -16,8 +16,8 @@ import (
 	"muster/node/problems"
 )
 
-// getUsage returns a service's measured usage, or nil if it is not available. Earlier releases lack the endpoint, and
-// the rest of "service show" is useful without it.
+// getUsage returns a service's measured usage, or nil if it is not available. The rest of
+// "service show" is useful without it.
 func getUsage(c *cobra.Command, nodes *client.Client, a *marathon.App) *marathon.Usage {
 	u, err := queryUsage(c, nodes, a, url.Values{})
 	if err != nil {
@@ -27,19 +27,11 @@ func getUsage(c *cobra.Command, nodes *client.Client, a *marathon.App) *marathon
 	return u
 }
 
-// queryUsage replaces the advice of a 0.5.0 leader, which lowers limits and ignores waiting.
 func queryUsage(c *cobra.Command, nodes *client.Client, a *marathon.App, query url.Values) (*marathon.Usage, error) {
-	required, err := savings.ParseMinHistory(query)
-	if err != nil {
-		return nil, err
-	}
 	var u marathon.Usage
 	query.Set("id", a.ID)
 	if err := nodes.GetJSON(c.Context(), marathon.UsagePath+"?"+query.Encode(), &u); err != nil {
 		return nil, err
-	}
-	if len(u.Days) > 0 && u.Recommended != nil && u.Recommended.Limits == nil {
-		u.Advice = savings.Advise(a.ID, a.App, u.Days.Summary(), required)
 	}
 	return &u, nil
 }
@@ -61,11 +53,7 @@ func usageRows(a *marathon.App, u *marathon.Usage) (rows [][]string) {
 		rows = append(rows, []string{"peak", peak})
 	}
 	advice := "nothing yet: " + describeShortHistory(u.HistorySeconds, savings.DefaultMinHistory)
-	if u.Incomplete {
-		advice = "nothing: " + incompleteHistory
-	} else if r := u.Recommended; r != nil && r.Seconds < savings.DefaultMinHistory.Seconds() { // from an earlier release
-		advice = "nothing yet: " + describeShortHistory(r.Seconds, savings.DefaultMinHistory)
-	} else if r != nil {
+	if r := u.Recommended; r != nil {
 		values := strings.TrimSpace(fmt.Sprintf("cpus:%g mem:%g %s", r.CPUs, r.Mem, formatLimits(r.Limits)))
 		advice = fmt.Sprintf("%s, from %s of usage", values, formatSeconds(r.Seconds))
 		if a.Pod != nil {
@@ -99,8 +87,6 @@ func formatLimits(l *definition.Limits) string {
 	add("mem", l.Mem)
 	return "resourceLimits: {" + strings.Join(fields, ", ") + "}"
 }
-
-const incompleteHistory = "an instance runs on a node that records no history until it is upgraded"
 
 func describeShortHistory(seconds float64, needed time.Duration) string {
 	return fmt.Sprintf("%s of usage is recorded, and %s is needed", formatSeconds(seconds), formatSeconds(needed.Seconds()))

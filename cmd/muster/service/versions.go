@@ -15,7 +15,7 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// versions lists a service's versions, newest first. A leader of an earlier release returns only the timestamps.
+// versions lists a service's versions, newest first.
 type versions struct {
 	Versions []string           `json:"versions"`
 	History  []marathon.Version `json:"history"`
@@ -49,9 +49,6 @@ func (v versions) nameOf(timestamp string) string {
 // summary lists the latest versions on one line.
 func (v versions) summary() string {
 	const most = 5
-	if len(v.History) == 0 {
-		return strings.Join(v.Versions[:min(most, len(v.Versions))], " ")
-	}
 	var parts []string
 	for _, h := range v.History[:min(most, len(v.History))] {
 		text := strconv.Itoa(h.Number)
@@ -158,9 +155,6 @@ func (v versions) choose(args []string) (string, error) {
 	number, err := strconv.Atoi(strings.TrimPrefix(args[0], "v"))
 	if err != nil {
 		return args[0], nil // a timestamp, which the API checks
-	}
-	if len(v.History) == 0 {
-		return "", errors.New("the leader runs a release without version numbers: give a timestamp")
 	}
 	for _, h := range v.History {
 		if h.Number == number {

@@ -34,7 +34,7 @@ func TestRollbackDoesNotChooseAVersionThatStoppedInAWave(t *testing.T) {
 		stable, rejected bool
 	}{{waves, false, true}, {waves, true, false}, {"{}", false, false}} {
 		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
-			fmt.Fprintf(w, `{"cmd":%q,"app":{"id":"/a","mode":"global","tasks":[],"upgradeStrategy":%s},"versions":["t3","t2"],
+			fmt.Fprintf(w, `{"cmd":%q,"app":{"id":"/a","mode":"global","assessment":{},"tasks":[],"upgradeStrategy":%s},"versions":["t3","t2"],
 				"history":[{"version":"t3"},{"version":"t2","stable":%t}]}`, r.URL.Path, c.strategy, c.stable)
 		}, "", "rollback", "a", "--wait=false")
 		if (err != nil) != c.rejected || c.rejected && !strings.Contains(err.Error(), "name a version") {

@@ -2,16 +2,12 @@ package service
 
 import (
 	"net/url"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/serviceclient"
-	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/offers/registry/gate"
 )
 
 // A backup or a restore covers all volumes with a common writer. The leader chooses them.
@@ -46,21 +42,4 @@ func resolveNodeOrHost(c *cobra.Command, nodes *client.Client, name string) (hos
 	}
 	agent, err := resolve.Agent(c.Context(), nodes, c.Flag("node").Value.String())
 	return agent.Hostname, err
-}
-
-// warnOfEarlierLeader warns if a backup or a restore involves group volumes, and the leader ignores their writers.
-func warnOfEarlierLeader(c *cobra.Command, nodes *client.Client, service string) {
-	a, err := serviceclient.GetApp(c, nodes, service)
-	if (err != nil || len(groupVolumesOf(a)) == 0) && len(trackedVolumes(c, nodes, service)) == 0 {
-		return
-	}
-	view, err := resolve.Nodes(c.Context(), nodes)
-	if err != nil { // the request that follows reports an outage
-		return
-	}
-	isEarlierLeader := func(n apitypes.NodeView) bool { return n.Peer == view.Leader && n.Format < int(gate.V7) }
-	if slices.ContainsFunc(view.Nodes, isEarlierLeader) {
-		output.Notef(c, "warning: the leader runs an earlier release, so the %s omits any other volumes of the same "+
-			"writer: stop that service, and run this command for each of them", c.Name())
-	}
 }

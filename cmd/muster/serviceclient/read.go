@@ -1,14 +1,11 @@
 package serviceclient
 
 import (
-	"errors"
-	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/marathon"
@@ -43,14 +40,8 @@ func listVolumes(c *cobra.Command, nodes *client.Client, query url.Values) ([]ma
 	var response struct{ Volumes []marathon.VolumeSet }
 	query.Set("groupVolumes", "true")
 	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+query.Encode(), &response)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return nil, ErrNoVolumeAPI
-	}
 	return response.Volumes, err
 }
-
-// ErrNoVolumeAPI is the error of GetVolumes for a leader that lacks the route.
-var ErrNoVolumeAPI = errors.New("the leader runs an earlier release, which cannot list the volumes of services")
 
 // ParseTime parses a timestamp of the service API.
 func ParseTime(stamp string) time.Time {

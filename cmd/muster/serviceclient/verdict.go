@@ -11,7 +11,7 @@ import (
 )
 
 // verdictOn returns the leader's verdict on a service that the command waits for. It returns nil for other services,
-// and if the cluster has earlier defaults. a may be nil.
+// and from a leader of 0.7.0 whose cluster has not adopted its defaults. a may be nil.
 func (f *follower) verdictOn(a *marathon.App) *services.Verdict {
 	if a == nil || f.change.Deleted != nil || a.Version > f.change.Version || slices.Contains(f.change.Ignored, a.ID) {
 		return nil

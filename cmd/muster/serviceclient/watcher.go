@@ -1,7 +1,6 @@
 package serviceclient
 
 import (
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -52,7 +51,6 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 		if cli.HasStatus(err, http.StatusNotFound) {
 			err = nil
 		}
-		FillAssessments(c.Context(), nodes, a)
 		return appsByID{ids[0]: a}, err
 	}
 	apps, prefix := appsByID{}, ids[0]
@@ -62,7 +60,7 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 			prefix = prefix[:len(prefix)-1]
 		}
 	}
-	// The filters only shorten the response. Earlier releases ignore exactId.
+	// The filters only shorten the response.
 	query := url.Values{"pods": {"true"}, "embed": {"apps.failures", "apps.assessment"}, "id": {prefix}, "exactId": ids}
 	if len(query.Encode()) > maxQueryLength {
 		query.Del("exactId")
@@ -76,6 +74,5 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 			apps[a.ID] = a
 		}
 	}
-	FillAssessments(c.Context(), nodes, slices.Collect(maps.Values(apps))...)
 	return apps, nil
 }

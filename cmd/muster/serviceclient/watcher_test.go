@@ -101,7 +101,7 @@ func TestGoneIsPrintedOnlyForMissingServices(t *testing.T) {
 			case c.status == interrupted:
 				<-r.Context().Done()
 			default:
-				http.Error(w, `{"apps":[{"id":"/s1","tasks":[]}]}`, c.status)
+				http.Error(w, `{"apps":[{"id":"/s1","assessment":{},"tasks":[]}]}`, c.status)
 			}
 			return true
 		})
@@ -119,7 +119,7 @@ func TestWaitContinuesIfAnotherDeploymentTakesOverTheService(t *testing.T) {
 				polls++
 				fmt.Fprintf(w, `[{"id":"%d","version":"%[1]d","affectedApps":["/s0","/s1"]}]`, min(polls, 2))
 			} else {
-				fmt.Fprintf(w, `{"app":{"id":"/s0","version":%q,"instances":1,"tasks":[]}}`, version)
+				fmt.Fprintf(w, `{"app":{"id":"/s0","version":%q,"instances":1,"assessment":{},"tasks":[]}}`, version)
 			}
 			return true
 		})

@@ -65,7 +65,7 @@ func scheduleCommand() *cobra.Command {
 			}
 		}
 		if err != nil {
-			return cli.ExplainOlderRelease(err, "scheduled snapshots")
+			return err
 		}
 		return output.Show(c, status, func(out *output.Printer) { printStatus(out, status) })
 	}

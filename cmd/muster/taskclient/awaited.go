@@ -21,7 +21,7 @@ func AddAwaited(ctx context.Context, nodes *client.Client, to *master.Response_G
 	}
 	var awaited apitypes.AwaitedAgentsView
 	if nodes.GetJSON(ctx, cli.NodePath("/muster/v1/awaited", string(view.Leader), nil), &awaited) != nil {
-		return // the leader runs an older version, or has just stepped down
+		return // the leader has just stepped down
 	}
 	for _, text := range awaited.Tasks {
 		var t mesos.Task

@@ -145,9 +145,7 @@ func (c Container) Run(interrupt context.Context, s Session) (err error) {
 		s.Stdin = http.NoBody // a command that reads its input gets EOF instead of blocking
 	}
 	out, err := c.agent.Exec(ctx, id, s.command(), info)
-	if err != nil && strings.Contains(err.Error(), fmt.Sprintf("exec %q: no such file", s.BuiltIn)) {
-		return errors.New("the container's node runs an earlier release, which supports only a plain exec: upgrade it")
-	} else if err != nil {
+	if err != nil {
 		return explainStartError(err, c.agent)
 	}
 	defer out.Close()

@@ -80,7 +80,7 @@ func (f *portForwarder) run(mappings []string) error {
 	for _, mapping := range mappings {
 		local, port := splitPortMapping(mapping)
 		if err := t.agent.SendJSON(f.Cmd.Context(), http.MethodPost, t.path(port)+"&check=true", nil, nil); err != nil {
-			return resolve.ExplainMissingRoute(err, "the task's node")
+			return err
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(f.address, local))
 		if err != nil {

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/nodewarnings"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
@@ -183,14 +182,8 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 		return nil, fmt.Errorf("--disk must not be negative, got %g", o.disk)
 	}
 
-	if o.cpuClass != "" { // an earlier release would ignore the label
-		if err := deffile.CheckSupported(c.Context(), nodes, map[string]any{"cpuClass": o.cpuClass}); err != nil {
-			return nil, err
-		}
-	}
-
 	who, _ := cli.Identity(c.Context(), nodes) // a failure shows when the framework subscribes
-	if who.GroupRuns {
+	if who.Group != "" {
 		o.env = append([]string{"MUSTER_DNS_GROUP=" + who.Group}, o.env...)
 	}
 
@@ -209,7 +202,7 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 		return nil, err
 	}
 	r := &run{o: o, need: need, cmd: c, nodes: nodes, out: newEvents(c), tasks: map[string]*runTask{}}
-	if who.GroupRuns {
+	if who.Group != "" {
 		if cause, permanent := r.quotaCause(c.Context()); permanent {
 			return nil, errors.New(cause)
 		}
@@ -363,9 +356,6 @@ func (r *run) handleOffers(ctx context.Context, s *client.Session, offers []*mes
 	}
 	places := make([]*offerPlan, len(offers))
 	for i, offer := range offers {
-		if !pool.Selector(r.o.pools).Includes(pool.Of(offer.GetAttributes())) {
-			return errors.New("--pool: the leader runs a release of muster without node pools: upgrade it")
-		}
 		free, err := resource.FromProto(offer.GetResources())
 		if err != nil {
 			return fmt.Errorf("offer %s: %w", offer.GetId().GetValue(), err)

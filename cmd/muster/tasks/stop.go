@@ -213,20 +213,11 @@ func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 		if !cli.HasStatus(err, http.StatusNotFound) {
 			return false, err
 		}
-		if isUnknownRoute(err) {
-			return false, errors.New("this node runs an older version that cannot stop individual tasks: upgrade it, or choose another node with --api")
-		}
 		if live, err := taskclient.LiveTasks(ctx, nodes); err == nil && !s.isActive(live) {
 			return false, nil // the task has already terminated
 		}
 		return true, err
 	})
-}
-
-// isUnknownRoute reports whether a request has failed because the node runs a release without its route.
-func isUnknownRoute(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == http.StatusNotFound && status.Text == "404 page not found"
 }
 
 // containerID returns the ID of a task's container, or "" if no status has reported one.

@@ -34,9 +34,6 @@ func restartLocalTasks(f *taskclient.Finder, names []string, noLeader error) ([]
 	for _, s := range list {
 		output.Notef(f.Cmd, "no leader is reachable: asking this node to restart %s in place", s.Task)
 		err := s.restart(f.Cmd, f.Nodes)
-		if isUnknownRoute(err) {
-			return nil, fmt.Errorf("%w\nthis node runs an older version, which cannot restart a task without one", noLeader)
-		}
 		if cli.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
 			return nil, fmt.Errorf("%w\n%s, but this request was rejected: %w", noLeader, advice, err)
 		}

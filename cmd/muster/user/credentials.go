@@ -57,15 +57,6 @@ func printCredentials(cmd *cobra.Command, out *output.Printer, list []users.Cred
 	}
 }
 
-// warnIfNoReview must precede the change, which may end the caller's own access. That request reports other errors.
-func warnIfNoReview(c *cobra.Command, nodes *client.Client) {
-	err := nodes.GetJSON(c.Context(), users.TokenPolicyPath, new(users.TokenPolicy))
-	if cli.HasStatus(err, http.StatusNotFound) {
-		output.Notef(c, "muster: warning: the cluster runs an earlier release, which does not revoke a former admin's "+
-			"join tokens: check `muster token list`")
-	}
-}
-
 func printReview(c *cobra.Command, out *output.Printer, r users.Review) {
 	for _, c := range r.Revoked {
 		out.Line("Revoked join token %s.", c.ID)

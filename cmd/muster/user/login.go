@@ -259,7 +259,9 @@ func (l *login) readToken(c *cobra.Command) (token string, err error) {
 func whoami(ctx context.Context, node *url.URL, saved contexts.Context) (who users.Identity, err error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	nodes, err := client.New(client.Config{Address: node.String(), Token: saved.Token, CAText: []byte(saved.CA)})
+	nodes, err := client.New(client.Config{
+		Address: node.String(), Token: saved.Token, CAText: []byte(saved.CA), WrapTransport: cli.CheckRelease,
+	})
 	if err != nil {
 		return who, err
 	}

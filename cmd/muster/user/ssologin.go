@@ -59,8 +59,6 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 	provider, err := findProvider(ctx, nodes, l.provider)
 	switch {
 	case err != nil:
-	case l.group != "" && !provider.AcceptsGroup:
-		err = errors.New("--group: the leader runs an earlier release: omit the flag, or upgrade the cluster")
 	case provider.Audience != "":
 		issued, err = l.loginAsJob(ctx, nodes, provider)
 	case l.audience != "" || os.Getenv("MUSTER_ID_TOKEN") != "":
@@ -81,11 +79,7 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 
 func findProvider(ctx context.Context, nodes *client.Client, name string) (sso.Choice, error) {
 	var choices []sso.Choice
-	err := nodes.GetJSON(ctx, users.LoginPath, &choices)
-	if cli.HasStatus(err, http.StatusUnauthorized) {
-		err = fmt.Errorf("%s runs an earlier release that lacks single sign-on", nodes.Address())
-	}
-	if err != nil {
+	if err := nodes.GetJSON(ctx, users.LoginPath, &choices); err != nil {
 		return sso.Choice{}, err
 	}
 	var names []string

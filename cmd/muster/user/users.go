@@ -138,9 +138,6 @@ func setCommand() *cobra.Command {
 			if want.Role == acl.Admin && want.Group == "" {
 				g.Group = ""
 			}
-			if u.Role == acl.Admin && g.Role != acl.Admin {
-				warnIfNoReview(c, nodes)
-			}
 			var result struct {
 				acl.Grant
 				users.Review
@@ -171,7 +168,6 @@ func removeCommand() *cobra.Command {
 	var force bool
 	c := cli.Command("rm NAME", "Remove a user and revoke its tokens", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			warnIfNoReview(c, nodes)
 			path := userPath(args[0])
 			if force {
 				path += "?force=true"

@@ -63,11 +63,7 @@ func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) 
 
 // moveToTrash is Delete without --erase. It needs no inventory, so a node that is down does not delay it.
 func moveToTrash(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) bool, request func() error) error {
-	affected := []string{"*"}
-	sets, err := fetchSets(c, nodes)
-	if err == nil {
-		affected = findAffectedNodes(c, nodes, sets, scope)
-	}
+	sets, _ := fetchSets(c, nodes) // request reports an outage
 	if err := request(); err != nil {
 		return err
 	}
@@ -79,8 +75,14 @@ func moveToTrash(c *cobra.Command, nodes *client.Client, scope func(apitypes.Vol
 		}
 		printRemains(c, nodes, deleted)
 	}
-	printUndoNote(c, nodes, affected)
+	PrintUndoNote(c)
 	return nil
+}
+
+// PrintUndoNote explains how deleted volumes can be brought back.
+func PrintUndoNote(c *cobra.Command) {
+	output.Notef(c, "Deleted volumes stay in the trash for a day, unless their disk is needed. "+
+		"See `muster volume undelete --help`.")
 }
 
 // eraseDeleted erases the new entries of known volumes. It returns what it still has to wait for, or "".

@@ -16,14 +16,11 @@ import (
 )
 
 // CopiesDeletedWith returns the standby and retained copies that are deleted with a service, or with a group volume by
-// its services.GroupVolumeID. The latter needs --erase, or the default versions.CompleteDeletions.
+// its services.GroupVolumeID.
 func CopiesDeletedWith(c *cobra.Command, nodes *client.Client, owner string) ([]marathon.VolumeSet, error) {
 	var list marathon.VolumeList
 	if err := nodes.GetJSON(c.Context(), "/v2/volumes?groupVolumes=true", &list); err != nil {
 		return nil, fmt.Errorf("list the copies of %s: %w", PlainName(owner), err)
-	}
-	if services.GroupVolumePath(owner) != "" && !list.CompleteDeletions && !erases(c) {
-		return nil, nil
 	}
 	return slices.DeleteFunc(list.Volumes, func(set marathon.VolumeSet) bool {
 		return set.ServiceID != owner || !isCopyState(set.State)

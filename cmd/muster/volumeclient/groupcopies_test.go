@@ -12,19 +12,11 @@ import (
 	"muster/node/client"
 )
 
-func TestCopiesOfAGroupVolumeAreDeletedOnlyWithTheDefaultOrErase(t *testing.T) {
-	for _, test := range []struct {
-		owner          string
-		adopted, erase bool
-		want           int
-	}{
-		{owner: "/shop/@files"},
-		{owner: "/shop/@files", adopted: true, want: 1},
-		{owner: "/shop/@files", erase: true, want: 1},
-		{owner: "/shop/db", want: 1},
-	} {
+func TestCopiesAreDeletedWithTheirOwner(t *testing.T) {
+	for owner, want := range map[string]int{"/shop/@files": 1, "/shop/db": 1, "/shop/web": 0} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"volumes":[{"serviceId":%q,"state":"retained"}],"completeDeletions":%t}`, test.owner, test.adopted)
+			fmt.Fprint(w, `{"volumes":[{"serviceId":"/shop/@files","state":"retained"},
+				{"serviceId":"/shop/db","state":"standby"}, {"serviceId":"/shop/web","state":"in use"}]}`)
 		}))
 		t.Cleanup(server.Close)
 		t.Setenv("MUSTER_API", server.URL)
@@ -32,14 +24,13 @@ func TestCopiesOfAGroupVolumeAreDeletedOnlyWithTheDefaultOrErase(t *testing.T) {
 
 		got := 0
 		c := cli.ServiceCommand("down", "", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-			copies, err := CopiesDeletedWith(c, nodes, test.owner)
+			copies, err := CopiesDeletedWith(c, nodes, owner)
 			got = len(copies)
 			return err
 		})
-		c.Flags().Bool("erase", test.erase, "")
 		c.SetArgs([]string{})
-		if err := c.ExecuteContext(t.Context()); err != nil || got != test.want {
-			t.Errorf("%+v: got %d copies and %v", test, got, err)
+		if err := c.ExecuteContext(t.Context()); err != nil || got != want {
+			t.Errorf("%s: got %d copies and %v", owner, got, err)
 		}
 	}
 }

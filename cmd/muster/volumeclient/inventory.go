@@ -1,9 +1,7 @@
 package volumeclient
 
 import (
-	"errors"
 	"fmt"
-	"net/http"
 	"path"
 	"strings"
 
@@ -68,9 +66,6 @@ type inventory struct {
 func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 	var all apitypes.NodeResponses[apitypes.NodeVolumes]
 	err := nodes.GetJSON(c.Context(), cli.NodePath(apitypes.VolumesPath, "*", nil), &all)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		err = errors.New("this node runs an earlier release, which has no trash and cannot list volumes: upgrade it")
-	}
 	out := inventory{Volumes: []Stored{}, Unreachable: all.Unreachable}
 	for _, n := range all.Nodes {
 		for _, v := range n.Volumes {

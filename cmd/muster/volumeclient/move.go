@@ -2,12 +2,10 @@ package volumeclient
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,25 +19,12 @@ import (
 	"muster/node/frameworks/services/protection"
 )
 
-// ErrNoMoveAPI means that the leader lacks a route for moves or backups.
-var ErrNoMoveAPI = errors.New("the leader runs an earlier release, which lacks this operation on volumes: upgrade it")
-
-// ExplainMissingAPI recognizes the response of an earlier release to the routes for moves and backups.
-func ExplainMissingAPI(err error) error {
-	status, ok := errors.AsType[*client.StatusError](cli.FormatAPIError(err))
-	if ok && slices.ContainsFunc([]string{"there is no such endpoint", "must be move or restore", "json: unknown field"},
-		func(text string) bool { return strings.Contains(status.Text, text) }) {
-		return ErrNoMoveAPI
-	}
-	return err
-}
-
 // GetMoves returns the moves and restores of a service or a group volume, and of the volumes that move with it.
 func GetMoves(c *cobra.Command, nodes *client.Client, service string) ([]marathon.Move, error) {
 	var response struct{ Moves []marathon.Move }
 	err := nodes.GetJSON(c.Context(), "/v2/moves?"+url.Values{"service": {service}, "related": {"true"}}.Encode(),
 		&response)
-	return response.Moves, ExplainMissingAPI(err)
+	return response.Moves, err
 }
 
 // MovePath returns the API path of a move.
@@ -53,7 +38,7 @@ func MoveAway(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet) erro
 		return nil
 	}
 	m, err := StartMove(c, nodes, marathon.MoveRequest{Service: v.ServiceID, Index: v.Index})
-	if v.GroupVolume != "" && cli.HasStatus(err, http.StatusUnprocessableEntity) { // as before they could move
+	if v.GroupVolume != "" && cli.HasStatus(err, http.StatusUnprocessableEntity) {
 		output.Notef(c, "warning: %s stays on the node: %v", v.GroupVolume, cli.FormatAPIError(err))
 		return nil
 	}

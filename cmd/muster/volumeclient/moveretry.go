@@ -35,7 +35,7 @@ func StartMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (
 		err = nodes.SendJSON(c.Context(), http.MethodPost, "/v2/moves", r, &m)
 		return cli.IsOutage(err), err
 	})
-	return m, ExplainMissingAPI(err)
+	return m, err
 }
 
 // findRequestedMove returns the move that a request with a lost response has started or joined. It returns a zero Move

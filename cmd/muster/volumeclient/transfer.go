@@ -49,7 +49,7 @@ func PostForFrames(
 ) (wire.Result, error) {
 	response, err := nodes.SendStream(c.Context(), http.MethodPost, path, body)
 	if err != nil {
-		return wire.Result{}, ExplainMissingAPI(err)
+		return wire.Result{}, err
 	}
 	defer response.Close()
 	printer := progressPrinter{c: c}

@@ -131,10 +131,7 @@ func (v Stored) competesWith(o Stored) bool {
 // undeleteOne returns what the user has to do before the data is used again, or "".
 func undeleteOne(c *cobra.Command, nodes *client.Client, v Stored) (step string, _ error) {
 	if v.isInstanceVolume() { // or the scheduler would destroy the volume again
-		err := notifyScheduler(c, nodes, v)
-		if cli.HasStatus(err, http.StatusNotFound) {
-			return "", fmt.Errorf("the leader runs an earlier release: upgrade it first (%w)", err)
-		} else if err != nil {
+		if err := notifyScheduler(c, nodes, v); err != nil {
 			return "", err
 		}
 	}

@@ -166,7 +166,7 @@ func (o *visitor) usesPhone() {
 		"": ".tile", "services": "td", "service/shop/web": "td", "service/shop/web?tab=versions": ".diff",
 		"service/shop/web?tab=edit": "textarea", "job/report": "td", "job/sweep": ".items",
 		"job/sweep?tab=logs": ".output", "nodes": "td", "sites": ".site", "events": "td",
-		"savings": "td", "tasks": "td", "quorum": "td", "lending": "td", // lending is the earlier URL of Oversubscription
+		"savings": "td", "tasks": "td", "quorum": "td",
 	} {
 		o.visit(page)
 		o.must(o.WaitForElement(loaded))

@@ -24,6 +24,9 @@ const (
 	CurrentRelease  = "0.8.0"
 )
 
+// Header is the HTTP header in which the CLI names its Current format, and a node then names its own.
+const Header = "Muster-Format"
+
 // ErrUnfinished means that a request needs the Current format.
 var ErrUnfinished = errors.New("the upgrade to " + CurrentRelease +
 	" is not finished: upgrade all nodes, and run `muster upgrade finish`")

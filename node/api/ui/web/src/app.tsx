@@ -98,7 +98,6 @@ function view([page = "", ...rest]: string[], health: Health): ComponentChildren
     case "quorum":
       return <Quorum />;
     case "oversubscription":
-    case "lending": // the URL in earlier releases
       return <Oversubscription />;
   }
   return (

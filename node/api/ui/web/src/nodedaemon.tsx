@@ -1,6 +1,6 @@
 // The settings and the log of a node's daemon.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { agentURL, type Failure, url, usePoll } from "./api";
+import { agentURL, url, usePoll } from "./api";
 import { Problem, Section } from "./parts";
 
 interface Setting {
@@ -10,18 +10,13 @@ interface Setting {
   locked?: boolean;
 }
 
-function Unavailable({ failure }: { failure: Failure | undefined }) {
-  if (failure?.status === 404) return <p class="none">Not available until this node is upgraded.</p>;
-  return <Problem failure={failure} />;
-}
-
 /** NodeSettings lists the settings that differ from their defaults. */
 export function NodeSettings({ peer }: { peer: string }) {
   const { value, failure } = usePoll<{ settings: Setting[] | null }>(url("muster/v1/settings", { node: peer }), 10000);
   const settings = value?.settings ?? [];
   return (
     <Section title="Settings">
-      <Unavailable failure={failure} />
+      <Problem failure={failure} />
       {value && settings.length === 0 && <p class="none">All settings have their default values.</p>}
       {settings.length > 0 && (
         <div class="scroll">
@@ -63,7 +58,7 @@ export function NodeLog({ peer }: { peer: string }) {
   }, [value]);
   return (
     <Section title="Daemon log" aside={<button onClick={() => show(!shown)}>{shown ? "Hide log" : "Show log"}</button>}>
-      <Unavailable failure={failure} />
+      <Problem failure={failure} />
       {shown && (
         <pre
           class="output"

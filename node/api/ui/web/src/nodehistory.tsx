@@ -28,7 +28,6 @@ function describe(e: NodeEvent): string {
 
 export function NodeHistory({ peer }: { peer: string }) {
   const { value, failure } = usePoll<{ events: NodeEvent[] }>(url("muster/v1/node-history", { peer }), 10000);
-  if (failure?.status === 404) return null; // the leader runs an earlier release
   return (
     <Section title="Last 7 days">
       <Problem failure={failure} />

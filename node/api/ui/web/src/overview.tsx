@@ -20,7 +20,7 @@ const singlePointsOfFailure = ["single_voter", "no_relay", "single_point_of_fail
 export function Overview({ health: { cluster, list, count, noticeCount } }: { health: Health }) {
   const services = useRows<ServiceRow>("services", { by: "condition", sort: "condition", limit: "10" });
   const jobs = useRows<JobRow>("jobs", { sort: "severity", limit: "5" });
-  const groups = list.value?.groups ?? list.value?.problems ?? [];
+  const groups = list.value?.groups ?? [];
   const problems = groups.filter(p => p.severity !== "info");
   const notices = groups.filter(p => p.severity === "info");
   const { may } = useIdentity();

@@ -28,7 +28,7 @@ export interface Group extends Problem {
 
 export interface Health {
   cluster: Polled<Overview>;
-  // A few of each kind, most severe first. A leader of an earlier release sends no groups.
+  // A few of each kind, most severe first.
   list: Polled<{ problems: Problem[]; groups?: Group[]; counts: Counts; secondary?: Counts }>;
   count: number; // without notices
   noticeCount: number;

@@ -65,8 +65,8 @@ export function SingleSignOn() {
     get<Provider[]>(loginPath).then(
       list => setProviders(list.filter(p => !p.audience)),
       (e: unknown) => {
-        const { status, message } = failureOf(e); // 404 comes from a leader of an earlier release
-        if (status !== 404) fail(first => first ?? new Failure(status, "Single sign-on is unavailable: " + message));
+        const { status, message } = failureOf(e);
+        fail(first => first ?? new Failure(status, "Single sign-on is unavailable: " + message));
       },
     );
   }, []);

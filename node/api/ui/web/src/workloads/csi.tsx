@@ -65,7 +65,7 @@ export function CSIVolumes({ only }: { only?: string[] }) {
     );
   return (
     <>
-      {failure?.status !== 404 && <Problem failure={failure} />}
+      <Problem failure={failure} />
       {volumes.length > 0 && (
         <Section title="CSI volumes">
           <Table

@@ -35,7 +35,7 @@ export function OneService({ id }: { id: string }) {
     <>
       <div class="title">
         <h1>{a.id}</h1>
-        <State of={view.condition ?? view.state} />
+        <State of={view.condition} />
         <span class="dim">
           {view.ready} of {a.instances} ready · {view.version && `version ${view.version} · `}changed{" "}
           <Ago at={secondsOf(a.version)} /> ago

@@ -6,13 +6,13 @@ import type { ServiceRow } from "./types";
 
 export const serviceColumns: Column<ServiceRow>[] = [
   { title: "Service", sort: "id", cell: s => <ServiceLink id={s.id} /> },
-  { title: "State", sort: "condition", cell: s => <State of={s.condition ?? s.state} /> },
+  { title: "State", sort: "condition", cell: s => <State of={s.condition} /> },
   {
     title: "Ready",
     sort: "ready",
     phone: "bare",
     cell: s => (
-      <span class={`taken ready ${tone(s.condition ?? s.state)}`}>
+      <span class={`taken ready ${tone(s.condition)}`}>
         <Meter part={s.ready} whole={s.instances} label={`${s.ready} of ${s.instances} ready`} />
         <span aria-hidden="true">
           {s.ready} of {s.instances}

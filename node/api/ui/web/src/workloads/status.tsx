@@ -9,7 +9,7 @@ import { appURL, service } from "./kinds";
 import type { Deployment, ServiceView, Step } from "./types";
 
 export function Status({ view }: { view: ServiceView }) {
-  const { app: a, why, condition = "" } = view;
+  const { app: a, why, condition } = view;
   const last = a.lastTaskFailure;
   const troubled = condition === "down" || condition === "degraded";
   return (

@@ -137,7 +137,7 @@ const maxRows = 200;
 
 export function Backups({ service }: { service?: string }) {
   const { value, failure } = usePoll<{ backups: Backup[] }>(url("v2/backups", ofService(service)), 10_000);
-  if (failure && failure.status !== 404) return <Problem failure={failure} />;
+  if (failure) return <Problem failure={failure} />;
   if (!value?.backups.length) return null;
   const onlyOwn = value.backups.every(b => b.serviceId === service);
   const rows = value.backups.toSorted((a, b) => Number(!a.error) - Number(!b.error));

@@ -3,7 +3,7 @@ export interface ServiceRow {
   mark?: string;
   id: string;
   state: string;
-  condition?: "down" | "degraded" | "deploying" | "running" | "stopped"; // absent if the leader runs an earlier release
+  condition: "down" | "degraded" | "deploying" | "running" | "stopped";
   why?: string;
   ready: number;
   instances: number;

@@ -20,10 +20,9 @@ const useVersion = ({ kind, id }: Props, number: number | undefined) =>
   usePoll<Definition>(number ? definitionURL(kind, id, "yaml", number) : null, never);
 
 export function Versions(p: Props) {
-  const { value, failure } = usePoll<{ history?: Version[] }>(p.kind.versionsURL(p.id), 3000);
+  const { value, failure } = usePoll<{ history: Version[] }>(p.kind.versionsURL(p.id), 3000);
   if (!value) return <Pending failure={failure} />;
   const { history } = value;
-  if (!history) return <p class="none">The leader runs a release without numbered versions.</p>;
   return (
     <>
       <ol class="versions">
