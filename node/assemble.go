@@ -68,9 +68,6 @@ func (n *Node) assembleCluster() (err error) {
 	if n.epoch, err = identity.Epoch(n.cfg.IdentityDir()); err != nil {
 		return err
 	}
-	if n.version, err = n.loadVersion(); err != nil {
-		return err
-	}
 	// The quorum replicates over the mesh; its leader runs the master.
 	if n.quorum, err = n.newQuorum(); err != nil {
 		return err

@@ -50,7 +50,6 @@ import (
 	"muster/node/users/auth"
 	"muster/node/users/sso"
 	"muster/node/users/userapi"
-	"muster/node/versions"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
 	"muster/node/volumes/volumenode"
@@ -67,7 +66,6 @@ import (
 type Node struct {
 	cfg     config.Config
 	policy  offers.Config
-	version versions.Cluster
 	log     *slog.Logger
 	started time.Time
 	metrics *metrics.Set

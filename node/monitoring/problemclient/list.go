@@ -87,20 +87,3 @@ func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView,
 		}
 	})
 }
-
-// ReadRows reads all pages of one of the web UI's lists. On failure, it leaves rows unchanged.
-func ReadRows[T any](ctx context.Context, get GetFunc, list string, rows *[]T) error {
-	const pageSize = 1000
-	var all []T
-	for {
-		var page struct{ Rows []T }
-		path := fmt.Sprintf("/muster/v1/browse/%s?limit=%d&offset=%d", list, pageSize, len(all))
-		if err := get(ctx, "", path, &page); err != nil {
-			return err
-		}
-		if all = append(all, page.Rows...); len(page.Rows) < pageSize {
-			*rows = all
-			return nil
-		}
-	}
-}
