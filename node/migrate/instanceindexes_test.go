@@ -73,8 +73,8 @@ func TestStoredInstancesGetIndexes(t *testing.T) {
 }
 
 func TestDroppedIndexesAreRestoredFromTheirCopies(t *testing.T) {
-	values := serviceWithInstances(2, withVolume+dormant, withVolume, withVolume, withVolume+dormant+`"index":3,"spare":true,`,
-		withVolume+dormant)
+	values := serviceWithInstances(2, withVolume+dormant, withVolume, withVolume,
+		withVolume+dormant+`"index":3,"spare":true,`, withVolume+dormant)
 	maps.Copy(values, map[string]string{
 		"index/" + instanceID(0): "0", "index/" + instanceID(1): "2", "index/" + instanceID(2): "1",
 		"index/" + instanceID(3): "9", "index/" + instanceID(4): "3", "index/deleted": "4",

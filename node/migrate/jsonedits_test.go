@@ -26,7 +26,8 @@ func expectEntries(t *testing.T, s *registry.State, store string, want map[strin
 		if stored == nil && text == "" {
 			continue
 		}
-		if json.Unmarshal(stored, &got) != nil || json.Unmarshal([]byte(text), &wanted) != nil || !reflect.DeepEqual(got, wanted) {
+		if json.Unmarshal(stored, &got) != nil || json.Unmarshal([]byte(text), &wanted) != nil ||
+			!reflect.DeepEqual(got, wanted) {
 			t.Errorf("%s: got %s, want %s", key, stored, text)
 		}
 	}

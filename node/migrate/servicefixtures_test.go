@@ -78,7 +78,9 @@ func TestServicesOfEarlierReleasesKeepRunning(t *testing.T) {
 			}
 
 			after := decodeEntries[storedInstance](state.Entries(servicesStore), "instance/")
-			unchanged := func(a, b storedInstance) bool { return a.Config == b.Config && a.Dormant == b.Dormant && b.hasIndex() }
+			unchanged := func(a, b storedInstance) bool {
+				return a.Config == b.Config && a.Dormant == b.Dormant && b.hasIndex()
+			}
 			if len(before) == 0 || !maps.EqualFunc(before, after, unchanged) {
 				t.Errorf("the instances changed from\n%+v\nto\n%+v", before, after)
 			}

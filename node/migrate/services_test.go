@@ -94,7 +94,8 @@ func TestLeftoversOfDeletedServicesAreDeleted(t *testing.T) {
 func TestRecordsOfAnUnreadableServiceAreKept(t *testing.T) {
 	const move = `{"service":"/db"}`
 	s := migrateServices(t, map[string]string{"service/db": `[`, "move/a": move, "move/b": `[`})
-	if got := s.Entries(servicesStore); string(got["service/db"]) != `[` || string(got["move/a"]) != move || got["move/b"] == nil {
+	got := s.Entries(servicesStore)
+	if string(got["service/db"]) != `[` || string(got["move/a"]) != move || got["move/b"] == nil {
 		t.Errorf("got %q", got)
 	}
 }

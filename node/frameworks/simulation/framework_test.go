@@ -134,7 +134,7 @@ func (f *framework) commit(b *batch) {
 	}
 	for _, e := range b.writes {
 		if e.Value != nil && f.w.upgrading && !f.w.checkedKeys[e.GetKey()] {
-			f.w.fail("new-field", "the %s scheduler has stored %s without showing it to Policy.ObserveRecord", f.store, e.GetKey())
+			f.w.fail("new-field", "the %s scheduler has stored %s without Policy.ObserveRecord", f.store, e.GetKey())
 		}
 	}
 	f.write(b.writes...)

@@ -110,7 +110,8 @@ func TestUndatedCopyOfALostVolumeIsNotAttachedAlone(t *testing.T) {
 }
 
 func TestRejectedUploadWithoutAManifestMentionsTheField(t *testing.T) {
-	expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db","upload":"f"`, 422, "without the field head, so /shop/db")
+	expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db","upload":"f"`, 422,
+		"without the field head, so /shop/db")
 }
 
 func TestVolumeThatHasOnlyBackupsIsOnNoNode(t *testing.T) {

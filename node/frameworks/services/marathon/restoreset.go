@@ -158,8 +158,9 @@ func (set restoreSet) chooseInstant(
 			if errors.Is(err, backups.ErrAmbiguous) {
 				problem = "backups of different data"
 			}
-			return invalid("/from", "%s has the same writer as %s, but %s from %s in %s. Nothing was changed. Choose another "+
-				"backup from `muster volume show %[2]s`. To restore only %[2]s, although its data will not match, run %[6]s",
+			return invalid("/from", "%s has the same writer as %s, but %s from %s in %s. Nothing was changed. "+
+				"Choose another backup from `muster volume show %[2]s`. To restore only %[2]s, although its data will not "+
+				"match, run %[6]s",
 				v.name, owner.name, problem, named.Time.Format(time.RFC3339), v.directory(), owner.singleVolumeCommand(body))
 		}
 		v.Archive = joinLocation(v.directory(), b.File())
@@ -181,8 +182,8 @@ func (set restoreSet) chooseLatest(list backupLister) error {
 	}
 	latest := backups.LatestCommon(listings)
 	if latest == nil {
-		return invalid("/from", "%s have the same writer, but %s has no latest backup of them from one instant. Nothing was "+
-			"changed. Give the full name of a backup, or restore each volume with --single-volume",
+		return invalid("/from", "%s have the same writer, but %s has no latest backup of them from one instant. "+
+			"Nothing was changed. Give the full name of a backup, or restore each volume with --single-volume",
 			strings.Join(names, " and "), set[0].directory())
 	}
 	for n, b := range latest {
