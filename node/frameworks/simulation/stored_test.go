@@ -3,10 +3,12 @@ package simulation
 import (
 	"encoding/json"
 	"maps"
+
+	"muster/offers/registry"
 )
 
 // Earlier releases validated less, so the registry may hold definitions that are rejected today. The steps in this
-// file write such definitions directly, as a migration leaves them, and then elect a new leader.
+// file write such definitions directly, in the stored format of those releases.
 
 const (
 	storedAppDefaults = `{"instances":1,"cpus":0.1,"mem":32,"disk":0,"gpus":0,"executor":"","role":"*",
@@ -35,7 +37,7 @@ func (w *world) injectService(st step) {
 	w.serviceModel(id).injected = true
 	record := object{"app": withDefaults(storedAppDefaults, fields), "same": true}
 	w.services.write(w.services.entry("service"+id, must(json.Marshal(record))))
-	w.elect()
+	w.migrateAndElect()
 }
 
 // injectJob stores a job, which the body describes as {"id": ID, "run": FIELDS, "schedules": [...]}.
@@ -55,5 +57,12 @@ func (w *world) injectJob(st step) {
 		w.jobs.entry("job/"+body.ID, must(json.Marshal(object{"job": job, "schedules": body.Schedules}))),
 		w.jobs.entry("clock/"+body.ID, must(json.Marshal(object{"due": w.wallClock()}))),
 	)
+	w.migrateAndElect()
+}
+
+func (w *world) migrateAndElect() {
+	for _, e := range w.pendingMigration() {
+		must(w, w.registry.Apply(registry.UpdateEntriesOp(e)))
+	}
 	w.elect()
 }

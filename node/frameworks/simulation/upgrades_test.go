@@ -30,21 +30,27 @@ func (w *world) checkRecord(key string, record any) {
 	}
 }
 
-// checkMigration checks that an election would convert none of the records that the schedulers have written.
-func (w *world) checkMigration() {
+// pendingMigration returns the changes that an election would make to the schedulers' entries.
+func (w *world) pendingMigration() (changes []*registry.Entry) {
 	state := w.registry.Clone()
 	// The cluster has had all defaults of 0.7.0. Its CA would tell that, but the simulation has none.
 	defaults := &registry.Entry{Store: new("version"), Key: new("edition"), Value: []byte("3")}
 	must(w, state.Apply(registry.UpdateEntriesOp(defaults)))
 	must(w, migrate.State(state, func(op *registry.Op) error {
-		for _, e := range op.UpdatedEntries() {
-			if e.GetStore() == services.Store || e.GetStore() == jobs.Store {
-				w.fail("migration", "an election would change %s of the %s from\n%s to\n%s", e.GetKey(), e.GetStore(),
-					w.registry.Entry(e.GetStore(), e.GetKey()), e.Value)
-			}
-		}
+		changes = append(changes, op.UpdatedEntries()...)
 		return nil
 	}, slog.New(slog.DiscardHandler)))
+	return slices.DeleteFunc(changes, func(e *registry.Entry) bool {
+		return e.GetStore() != services.Store && e.GetStore() != jobs.Store
+	})
+}
+
+// checkMigration checks that an election would convert none of the records that the schedulers have written.
+func (w *world) checkMigration() {
+	for _, e := range w.pendingMigration() {
+		w.fail("migration", "an election would change %s of the %s from\n%s to\n%s", e.GetKey(), e.GetStore(),
+			w.registry.Entry(e.GetStore(), e.GetKey()), e.Value)
+	}
 }
 
 func TestNewFieldIsStoredOnlyAfterTheUpgrade(t *testing.T) {
