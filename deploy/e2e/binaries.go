@@ -13,6 +13,7 @@ import (
 
 	"muster/deploy/release"
 	"muster/isolate/isolatetest"
+	"muster/node/fleet/release/releasetest"
 )
 
 // sourceRoot is the top of the repository. A suite starts in its own directory.
@@ -105,3 +106,17 @@ var buildOther = sync.OnceValues(func() (string, error) {
 	}
 	return program, nil
 })
+
+// PackRelease returns a release tarball of a real muster binary of the current format, and its version.
+func PackRelease(t *testing.T, program string) (tarball []byte, version string) {
+	t.Helper()
+	out, err := exec.Command(program, "version", "-o", "json").Output()
+	NoError(t, err)
+	var v struct{ Version string }
+	ParseJSON(t, out, &v)
+	binary, err := os.ReadFile(program)
+	NoError(t, err)
+	tarball, err = releasetest.Tarball(v.Version, binary)
+	NoError(t, err)
+	return tarball, v.Version
+}

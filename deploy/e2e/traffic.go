@@ -113,6 +113,7 @@ func WriteSteadily(t *testing.T, file string, run func(args ...string) (string, 
 			}
 		}
 	})
+	t.Cleanup(writer.Wait)
 	return func() {
 		stop()
 		writer.Wait()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -30,13 +29,10 @@ func writeRelease(t *testing.T, version string, binary []byte) string {
 // releaseOf packs a real muster binary.
 func releaseOf(t *testing.T, program string) (path, version string) {
 	t.Helper()
-	out, err := exec.Command(program, "version", "-o", "json").Output()
-	e2e.NoError(t, err)
-	var v struct{ Version string }
-	e2e.ParseJSON(t, out, &v)
-	binary, err := os.ReadFile(program)
-	e2e.NoError(t, err)
-	return writeRelease(t, v.Version, binary), v.Version
+	tarball, version := e2e.PackRelease(t, program)
+	path = filepath.Join(t.TempDir(), "muster.tar.gz")
+	e2e.NoError(t, os.WriteFile(path, tarball, 0o644))
+	return path, version
 }
 
 // upgradeNodes tries a broken release, and then upgrades all nodes.
