@@ -144,7 +144,6 @@ var mayImport = map[string][]string{
 	"node/users/sso":           {"node/users", "isolate/lib/backoff", "offers/acl", "offers/registry"},
 	"node/users/auth":          {"node/users", "offers/acl", "offers/mesos"},
 	"node/limits":              {"offers/acl", "offers/registry", "offers/tenant"},
-	"node/versions":            {"offers/registry"},
 	"node/feature":             {"offers/registry"},
 	"node/peers":               {"node/lib/elements", "node/link", "offers/protocol", "offers/extension/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/membership":          {"node/users", "node/problems", "node/replacement", "offers/extension/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
@@ -152,7 +151,7 @@ var mayImport = map[string][]string{
 	"node/master/recording":    {"offers"},
 
 	"node/secrets":                 {"node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
-	"node/migrate":                 {"node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/host", "p2p/identity"},
+	"node/migrate":                 {"consensus", "node/secrets/catalog", "node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/host", "p2p/identity"},
 	"node/rewind":                  {"node/link", "node/problems", "consensus", "isolate/lib/backoff", "offers", "p2p/host"},
 	"node/master/agentguard":       {"node/lib/statuslimit", "node/link", "offers"},
 	"node/secrets/catalog":         {},
@@ -299,8 +298,8 @@ var mayImport = map[string][]string{
 	"deploy/bench":        {"node/volumes/s3/s3test", "telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/schemas":      {"node/config", "node/frameworks/definition", "node/frameworks/jobs"},
 	"deploy/e2e/drift":    {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy/e2e/releases": {"deploy/release/fixture", "deploy/testbed", "isolate/isolatetest", "isolate/lib/crash", "node/client", "node/migrate", "offers/mesos"},
-	"deploy": {"node/volumes/s3/s3test", "offers/extension/tasklabel", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy/e2e/releases": {"deploy/release", "deploy/release/fixture", "deploy/testbed", "isolate/isolatetest", "isolate/lib/crash", "node/client", "node/migrate", "offers/mesos"},
+	"deploy": {"offers/registry", "node/volumes/s3/s3test", "offers/extension/tasklabel", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 
@@ -461,7 +460,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 			if slices.Contains(everyLayer, ours) {
 				continue
 			}
-			if below(s.dir, "node") && (below(ours, "node/feature") || ours == "node/limits" || ours == "node/versions") {
+			if below(s.dir, "node") && (below(ours, "node/feature") || ours == "node/limits") {
 				continue // every feature builds on them
 			}
 			if !slices.ContainsFunc(mayImport[rule], func(f string) bool { return below(ours, f) }) {

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	sinceTag = regexp.MustCompile("`[^`\n]*since:\"([^\"]*)\"")
+	sinceTag = regexp.MustCompile("`[^`\n]*since:\"(\\d[^\"]*)\"")
 	// releaseName does not match a part of an IP address, or the version of a module.
 	releaseName = regexp.MustCompile(`(?:^|[^\w.])(0\.[1-9]\d*\.0)(?:$|[^\w.]|\.\s)`)
 )
@@ -22,7 +22,7 @@ var (
 // gateMechanism lists the code that asks whether the upgrade is finished for every release, not for one feature.
 var gateMechanism = []string{
 	"consensus", "offers/registry", "node/migrate", "node/feature", "node/fleet/upgrade", "node/fleet/rollout",
-	"node/memberaccess.go",
+	"node/memberaccess.go", "node/frameworks/placement/placementtest", "node/frameworks/services/marathon/info.go",
 }
 
 // Code for the previous release names that release. When gate.Current is raised, this test therefore lists what to

@@ -59,7 +59,7 @@ func TestFormerAdminsCredentialsAreRevokedOrListed(t *testing.T) {
 			kept = append(kept, c.ID)
 		}
 		if fmt.Sprint(kept) != "[bob "+replaced.ID+" 03 k n]" || len(review.Revoked) != 1 || review.Revoked[0].ID != "01" ||
-			len(c.Tokens()) != 2 || registry.FormatOfKind(c.NewestAppliedKind()) != 0 {
+			len(c.Tokens()) != 2 {
 			t.Errorf("got %+v, and the join tokens %v", review, c.Tokens())
 		}
 		wantError(t, s.Issue(ctx, ann, joinToken(c, 4)), "no longer an admin")

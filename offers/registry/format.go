@@ -51,9 +51,3 @@ func (x *Op) UpdatedEntries() []*Entry {
 		x.GetUpdateApplicationEntries(), x.GetUpdateFormat4Entries(), x.GetUpdateFormat5Entries(),
 		x.GetUpdateFormat6Entries(), x.GetUpdateFormat7Entries(), x.GetUpdateFormat8Entries()).GetEntries()
 }
-
-// WhyUnavailable returns gate.ErrUnfinished.
-func WhyUnavailable(gate.Format) error { return gate.ErrUnfinished }
-
-// VersionStore goes with package versions.
-const VersionStore = "version"

@@ -2,18 +2,13 @@ package registry
 
 import (
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"muster/offers/registry/gate"
 )
 
 // The kind of an operation is its field number in Op. An older version skips kinds that it does not know, so a kind
 // must not be proposed until every node that stores the registry supports it.
 
-// ErrTooNew goes with its last users.
-var ErrTooNew = gate.ErrUnfinished
-
-// CommonKind is the newest operation kind that every muster version supports.
-const CommonKind = 30
+// lastUnrecordedKind is the newest operation kind that a snapshot does not record, because every release supports it.
+const lastUnrecordedKind = 30
 
 func kinds() protoreflect.OneofDescriptor {
 	return (*Op)(nil).ProtoReflect().Descriptor().Oneofs().Get(0)

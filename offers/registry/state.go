@@ -181,7 +181,7 @@ func (s *State) Encode() ([]byte, error) {
 	if s.foundingRevoked {
 		snap.FoundingTokenRevoked = proto.Bool(true)
 	}
-	if s.newest > CommonKind {
+	if s.newest > lastUnrecordedKind {
 		snap.NewestKind = proto.Int32(int32(s.newest))
 	}
 	if len(s.schedule.GetWindows()) > 0 { // omit an empty schedule
