@@ -253,8 +253,7 @@ func (n *Node) assembleApplications() (err error) {
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,
 		IsConfined: n.peers.IsConfined, Members: func() []browse.Member { return n.reports.Members() },
-		RecordsUsage: func(agent string) bool { return n.services.RecordsUsage(agent) },
-		Definitions:  func(ctx context.Context) (map[string]*definition.App, error) { return n.services.Definitions(ctx) },
+		Definitions: func(ctx context.Context) (map[string]*definition.App, error) { return n.services.Definitions(ctx) },
 	})
 	if n.services, err = builtin.New(builtin.Config{
 		Shares:       n.master.Shares,

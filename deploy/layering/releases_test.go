@@ -22,7 +22,8 @@ var (
 // gateMechanism lists the code that asks whether the upgrade is finished for every release, not for one feature.
 var gateMechanism = []string{
 	"consensus", "offers/registry", "node/migrate", "node/feature", "node/fleet/upgrade", "node/fleet/rollout",
-	"node/memberaccess.go", "node/frameworks/placement/placementtest", "node/frameworks/services/marathon/info.go",
+	"node/memberaccess.go", "node/frameworks/placement", "node/frameworks/builtin/policy.go",
+	"node/frameworks/services/marathon/info.go",
 }
 
 // Code for the previous release names that release. When gate.Current is raised, this test therefore lists what to

@@ -37,7 +37,6 @@ func (b *Schedulers) policy() placement.Policy {
 // liveCluster implements placement.Cluster with the state of this node.
 type liveCluster struct{ b *Schedulers }
 
-// UpgradeFinished is false while a node of 0.7.0 may lead.
 func (c liveCluster) UpgradeFinished() bool { return c.b.cfg.Quorum.UpgradeFinished() }
 
 // placement.Nodes
@@ -76,8 +75,7 @@ func (c liveCluster) RebootDeadline(agent string) time.Time {
 }
 
 func (c liveCluster) OversubscriptionOff(agent string) bool {
-	mode, _ := c.b.registrations.modeOf(string(c.b.peerOfAgent(agent)))
-	return mode == protocol.Oversubscribed_OFF
+	return c.b.registrations.modeOf(string(c.b.peerOfAgent(agent))) == protocol.Oversubscribed_OFF
 }
 
 // placement.Members

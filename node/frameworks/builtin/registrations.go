@@ -63,17 +63,10 @@ func (r *registrations) historiesOf(peer string) placement.Histories {
 	return r.histories[peer]
 }
 
-func (r *registrations) modeOf(peer string) (mode protocol.Oversubscribed_Mode, registered bool) {
+func (r *registrations) modeOf(peer string) protocol.Oversubscribed_Mode {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mode, registered = r.modes[peer]
-	return mode, registered
-}
-
-// RecordsUsage is false for an agent whose release keeps no usage histories. Such a release reports no mode either.
-func (b *Schedulers) RecordsUsage(agent string) bool {
-	mode, registered := b.registrations.modeOf(string(b.peerOfAgent(agent)))
-	return !registered || mode != protocol.Oversubscribed_UNKNOWN
+	return r.modes[peer]
 }
 
 // RecordRegistration must see each registration of an agent before the master handles it.

@@ -52,7 +52,8 @@ type Cluster interface {
 	UpgradeFinished() bool
 }
 
-// RequireFields returns an error if a new definition sets a field that 0.7.0 lacks, unless the upgrade is finished.
+// RequireFields returns an error if a new definition sets a field that the previous release lacks, unless the
+// upgrade is finished.
 func (p Policy) RequireFields(definition any) error {
 	if p.UpgradeFinished() {
 		return nil

@@ -16,14 +16,10 @@ type Advice struct {
 	PeakMem        float64         `json:"peakMem"` // of any instance, in MiB
 	OOMKills       float64         `json:"oomKills"`
 	Recommended    *Recommendation `json:"recommended,omitempty"` // nil until there is enough history
-	Incomplete     bool            `json:"incomplete,omitempty"`  // see MarkIncomplete
 
 	ShortOf []string `json:"shortOf,omitempty"` // the requests that are too small: "cpus", "mem"
 	Notes   []string `json:"notes,omitempty"`   // sentences that explain where the advice differs from the usage
 }
-
-// MarkIncomplete withdraws the recommendation, because an instance runs on a node whose release records no history.
-func (a *Advice) MarkIncomplete() { a.Incomplete, a.Recommended = true, nil }
 
 // Recommendation holds values for a definition's cpus and mem that fit the measured usage.
 type Recommendation struct {

@@ -24,7 +24,6 @@ type Node struct {
 	Pool      string
 	Capacity  workload.Resources
 	Needed    bool // regardless of its tasks, as a voter or for its volumes
-	Outdated  bool // its release records no usage history
 	Instances []Instance
 }
 

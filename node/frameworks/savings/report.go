@@ -48,12 +48,10 @@ type Cluster struct {
 func (c Cluster) Report(grant acl.Grant, minHistory MinHistory) Report {
 	r := Report{Workloads: []Row{}, MinHistorySeconds: minHistory.Any.Seconds()}
 	running, capacity := map[string]int{}, workload.Resources{CPUs: 1, Mem: 1} // never zero
-	incomplete := map[string]bool{}
 	for _, n := range c.Nodes {
 		capacity = plus(capacity, n.Capacity)
 		for _, i := range n.Instances {
 			running[i.Workload]++
-			incomplete[i.Workload] = incomplete[i.Workload] || n.Outdated
 		}
 	}
 	for id, s := range c.Histories {
@@ -64,11 +62,7 @@ func (c Cluster) Report(grant acl.Grant, minHistory MinHistory) Report {
 	}
 	for id := range c.Definitions {
 		if Visible(grant, id) {
-			row := c.row(id, running[id], minHistory)
-			if incomplete[id] {
-				row.MarkIncomplete()
-			}
-			r.Workloads = append(r.Workloads, row)
+			r.Workloads = append(r.Workloads, c.row(id, running[id], minHistory))
 		}
 	}
 	share := func(r Row) float64 { return r.Waste.CPUs/capacity.CPUs + r.Waste.Mem/capacity.Mem }

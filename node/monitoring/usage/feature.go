@@ -22,15 +22,14 @@ import (
 
 // Config connects the feature to its node. All fields are required.
 type Config struct {
-	Recorder     *recorder.Recorder
-	Client       feature.Client
-	ACLs         *acl.Rules
-	View         func(context.Context) (*view.View, error)
-	Members      func() []browse.Member
-	IsConfined   func(peer string) bool
-	RecordsUsage func(agent string) bool
-	Definitions  func(context.Context) (map[string]*definition.App, error) // by workload ID
-	Log          *slog.Logger
+	Recorder    *recorder.Recorder
+	Client      feature.Client
+	ACLs        *acl.Rules
+	View        func(context.Context) (*view.View, error)
+	Members     func() []browse.Member
+	IsConfined  func(peer string) bool
+	Definitions func(context.Context) (map[string]*definition.App, error) // by workload ID
+	Log         *slog.Logger
 }
 
 // Feature implements feature.Feature.

@@ -48,7 +48,7 @@ func (f *Feature) listNodes(v *view.View) (nodes []savings.Node) {
 		n := savings.Node{
 			Info: a.GetAgentInfo(),
 			Pool: pool.Of(a.GetAgentInfo().GetAttributes()), Capacity: sizeOf(total), Instances: instances[id],
-			Needed: needed[id] || !total.Reserved().Empty(), Outdated: !f.cfg.RecordsUsage(id),
+			Needed: needed[id] || !total.Reserved().Empty(),
 		}
 		if !a.GetActive() || a.GetDeactivated() { // it neither takes tasks nor counts as spare
 			n.Capacity, n.Needed = workload.Resources{}, true

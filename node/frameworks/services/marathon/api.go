@@ -45,8 +45,6 @@ type Config struct {
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
 	// UsageHistory returns the history of a service. It may be nil.
 	UsageHistory func(ctx context.Context, id string) (workload.History, error)
-	// RecordsUsage reports whether an agent contributes to that history. It may be nil.
-	RecordsUsage func(agent string) bool
 	// Jobs returns the jobs, which share group volumes with the services. It may be nil.
 	Jobs func(context.Context) (placement.Workloads, error)
 	// HasTenants reports whether any group is a tenant. It may be nil.

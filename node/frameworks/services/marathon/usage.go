@@ -93,11 +93,6 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	u.Advice = savings.Advise(id, st.App, u.Days.Summary(), minHistory)
-	for _, i := range st.Instances {
-		if a.info.RecordsUsage != nil && !a.info.RecordsUsage(i.Agent) {
-			u.MarkIncomplete()
-		}
-	}
 	return write(w, http.StatusOK, u)
 }
 
