@@ -107,11 +107,6 @@ func (b *Schedulers) storedDefinitions(ctx context.Context, running bool) (all [
 	var templates map[string][]*definition.App
 	if err := b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
 		templates = s.Templates(running)
-		if running {
-			for id, a := range s.QuarantinedDefinitions() {
-				templates[id] = append(templates[id], a)
-			}
-		}
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("list the jobs: %w", err)

@@ -14,12 +14,16 @@ func (j *Job) consumer() catalog.Consumer { return catalog.Consumer{Job: j.ID, R
 // withSecrets returns a template's definition with the current versions of its secrets and configs. If they cannot be
 // resolved, it returns the definition unchanged. Its tasks then fail to start, with the reason.
 func (s *Scheduler) withSecrets(t *template) *definition.App {
-	if t == nil || t.app == nil {
+	if t == nil {
 		return nil
 	}
-	a, err := s.policy.ResolveSecrets(t.app, t.app, t.def.consumer())
+	declared := t.potentialApp()
+	if declared == nil {
+		return nil
+	}
+	a, err := s.policy.ResolveSecrets(declared, declared, t.def.consumer())
 	if err != nil {
-		return t.app
+		return declared
 	}
 	return a
 }

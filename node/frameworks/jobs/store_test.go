@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/node/secrets/catalog"
 )
 
 func storedJob(id, run, schedules string) []byte {
@@ -71,11 +73,29 @@ func TestQuarantineLeavesRunningTasksAlone(t *testing.T) {
 	w.pass(time.Minute)
 	w.expect("a", counts{runs: 1, tasks: 1, failed: 1})
 	w.expectMessage("a", "no_root_submissions")
-	if got := w.s.QuarantinedDefinitions(); got["a"] == nil || len(w.s.Templates(false)) > 0 {
-		t.Errorf("got the quarantined definitions %v, want that of a, which has no template", got)
-	}
 	w.end("a", finished)
 	w.expect("a", counts{succeeded: 1, failed: 1})
+}
+
+func TestInputsOfAQuarantinedJobStayProtected(t *testing.T) {
+	w := newWorld(t)
+	key := catalog.Item{Kind: catalog.Secret, Name: "/key", Current: 1, Versions: []catalog.Version{{Number: 1}}}
+	key.Scope = catalog.DefaultScope(key.Name)
+	w.cluster.Secrets = func(catalog.Kind, string) (catalog.Item, bool) { return key, true }
+	w.entries["job/a"] = storedJob("a", `,"docker":{"image":"shop/tool"},"role":"removed",`+
+		`"secrets":{"k":{"source":"/key"}},"env":{"KEY":{"secret":"k"}}`, "")
+	w.policy.Roles = []string{"other"}
+	w.failOver()
+	if len(w.s.Problems()) != 1 || len(w.s.Templates(false)) > 0 {
+		t.Fatalf("got the problems %v, want a quarantined job without a template", w.s.Problems())
+	}
+
+	if got := w.s.Templates(true)["a"]; len(got) != 1 || got[0].Image() != "shop/tool" {
+		t.Errorf("got the definitions %v, want the one with the image", got)
+	}
+	if got := w.s.SecretUses(&key); len(got) != 1 || got[0].Name != key.Name {
+		t.Errorf("got the uses %+v, want that of %s", got, key.Name)
+	}
 }
 
 func TestUnreadableEntriesAreReportedAndDiscarded(t *testing.T) {

@@ -77,34 +77,37 @@ func newInstance(job, run string, number int, uuid string) *placement.Instance {
 }
 
 // Templates returns the service definitions from which the jobs' tasks are built, by job ID. It omits invalid jobs.
-// With running, it adds the earlier definitions of active runs, in no particular order.
+// With running, it adds those, and the earlier definitions of active runs, in no particular order.
 func (s *Scheduler) Templates(running bool) map[string][]*definition.App {
 	all := map[string][]*definition.App{}
-	add := func(id string, t *template) {
-		if t != nil && t.app != nil && !slices.Contains(all[id], t.app) {
-			all[id] = append(all[id], t.app)
+	add := func(id string, a *definition.App) {
+		if a != nil && !slices.Contains(all[id], a) {
+			all[id] = append(all[id], a)
 		}
 	}
 	for id, j := range s.jobs {
-		add(id, j.template)
+		if running {
+			add(id, j.template.potentialApp())
+		} else {
+			add(id, j.template.app)
+		}
 	}
 	if running {
 		for _, r := range s.runs {
-			add(r.Job, r.template)
+			add(r.Job, r.template.app)
 		}
 	}
 	return all
 }
 
-// QuarantinedDefinitions returns the jobs that Templates omits, by ID, as far as they can be converted.
-func (s *Scheduler) QuarantinedDefinitions() map[string]*definition.App {
-	all := map[string]*definition.App{}
-	for id, j := range s.quarantined {
-		if a, err := j.AsUncheckedService(); err == nil && j.template.app == nil {
-			all[id] = a
-		}
+// potentialApp is like app, but also converts a quarantined definition, which a change of the cluster's settings can
+// release. Its inputs must stay protected until then. The result is nil if the definition cannot be converted.
+func (t *template) potentialApp() *definition.App {
+	if t.app != nil {
+		return t.app
 	}
-	return all
+	a, _ := t.def.AsService() // only a new definition can release such a job
+	return a
 }
 
 // Workloads returns the templates of the jobs and of their active runs.
