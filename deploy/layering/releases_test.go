@@ -17,6 +17,8 @@ var (
 	sinceTag = regexp.MustCompile("`[^`\n]*since:\"(\\d[^\"]*)\"")
 	// releaseName does not match a part of an IP address, or the version of a module.
 	releaseName = regexp.MustCompile(`(?:^|[^\w.])(0\.[1-9]\d*\.0)(?:$|[^\w.]|\.\s)`)
+	// cniVersionLine names versions of the CNI specification.
+	cniVersionLine = regexp.MustCompile(`.*"cniVersion".*`)
 )
 
 // gateMechanism lists the code that asks whether the upgrade is finished for every release, not for one feature.
@@ -49,7 +51,7 @@ func findEarlierReleases(file, text string) (complaints []string) {
 			complaints = append(complaints, err.Error())
 		}
 	}
-	for _, match := range releaseName.FindAllStringSubmatch(text, -1) {
+	for _, match := range releaseName.FindAllStringSubmatch(cniVersionLine.ReplaceAllString(text, ""), -1) {
 		if semver.Compare("v"+match[1], "v"+gate.PreviousRelease) < 0 {
 			complaints = append(complaints, "it names release "+match[1]+": delete that code, or move it to node/migrate")
 		}
