@@ -104,7 +104,9 @@ func (c *cluster) expectPortsToServe() {
 	c.t.Helper()
 	other := c.Machines[len(c.Machines)-1]
 	for _, url := range []string{"http://198.18.0.1:8080", "http://198.18.0.1"} {
-		body, err := e2e.Retry(c.t, url, func() (string, error) { return e2e.GetBody(other.Dial, url, "shop.example.org") })
+		body, err := e2e.Retry(c.t, url, func() (string, error) {
+			return e2e.GetBody(other.Dial, url, "shop.example.org")
+		})
 		if want := "written by task 1 of web.shop\n"; body != want {
 			c.t.Errorf("GET %s: got %q, %v, want %q", url, body, err, want)
 		}

@@ -53,7 +53,8 @@ func (c *cluster) expectSnapshotToRestore(file string, flags ...string) {
 	c.t.Helper()
 	m := c.Machines[0]
 	m.Args = []string{"--config", fixture.Shared + "/settings/voter1.yaml"}
-	c.run(append([]string{"cluster", "snapshot", "restore", fixture.Shared + "/" + file, "--confirm", "shop"}, flags...)...)
+	restore := []string{"cluster", "snapshot", "restore", fixture.Shared + "/" + file, "--confirm", "shop"}
+	c.run(append(restore, flags...)...)
 	c.startDaemons()
 	if c.hasFile("secrets.key") {
 		c.retry("secret", "key", "import", fixture.Shared+"/secrets.key")
@@ -71,7 +72,8 @@ func (c *cluster) expectSnapshotToRestore(file string, flags ...string) {
 		for _, line := range list(object(c.reportedView("files"))["vault.shop on voter1"]) {
 			want += fmt.Sprintln(line)
 		}
-		c.awaitOutput(want, "service", "exec", "/shop/vault", "--node", m.Name, "--", "sh", "-c", `eval "$SHOW" | LC_ALL=C sort`)
+		c.awaitOutput(want, "service", "exec", "/shop/vault", "--node", m.Name, "--",
+			"sh", "-c", `eval "$SHOW" | LC_ALL=C sort`)
 	}
 	if c.reportedView("webhooks") != nil {
 		c.retry("cluster", "webhook", "test", "ops")

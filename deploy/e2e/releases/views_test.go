@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"reflect"
@@ -26,44 +25,44 @@ const day = 24 * time.Hour
 
 // views has an entry for each of fixture.Sections.
 var views = map[string]view{
-	"files":       {of: whole()},
+	"files":       {of: one(all)},
 	"ports":       {of: each(openPorts)},
 	"members":     {of: records("nodes", "name", only("peer hostname zone agent_id confined"))},
 	"assignments": {of: records("", "name", all)},
-	"agents":      {of: records("slaves", "hostname", only("id attributes domain resources reserved_resources deactivated"))},
+	"agents":      {of: records("slaves", "hostname", agent)},
 	"settings":    {of: each(storedSettings)},
 	"flags":       {of: each(settingsThatOpenPorts)},
 	"profiles":    {of: records("", "name", all), inSnapshot: true},
 	"rollouts":    {of: records("", "kind", only("state"))},
-	"ca":          {of: whole(), inSnapshot: true},
+	"ca":          {of: one(all), inSnapshot: true},
 	"join tokens": {of: records("", "id", unlessExpiring), inSnapshot: true},
 
 	"users":          {of: records("", "name", all), inSnapshot: true},
 	"logins":         {of: each(only("name role group")), inSnapshot: true},
 	"credentials":    {of: records("", "id", unlessExpiringCredential), inSnapshot: true},
-	"token policy":   {of: whole(), inSnapshot: true},
+	"token policy":   {of: one(all), inSnapshot: true},
 	"single sign-on": {of: records("", "name", all), inSnapshot: true},
 	"group settings": {of: records("", "id", without("used")), inSnapshot: true},
 
 	"quotas":      {of: records("configs", "role", all), inSnapshot: true},
 	"weights":     {of: records("", "role", all), inSnapshot: true},
-	"maintenance": {of: whole()}, // a restore returns the machines to service
-	"machines":    {of: whole()},
+	"maintenance": {of: one(all)}, // a restore returns the machines to service
+	"machines":    {of: one(all)},
 	"frameworks":  {of: frameworks},
 	"variables":   {of: each(decoded("value")), inSnapshot: true},
 
 	"secrets":      {of: records("items", "name", unlessKubernetes(without("usedBy"))), inSnapshot: true},
 	"configs":      {of: each(unlessKubernetes(config)), inSnapshot: true},
-	"first config": {of: func(v any, _ time.Time) any { return config(v) }, inSnapshot: true},
+	"first config": {of: one(config), inSnapshot: true},
 	"images":       {of: records("", "name", without("holders nodes wanted")), inSnapshot: true},
 
 	"services":            {of: records("apps", "id", unlessKubernetes(definition)), inSnapshot: true},
 	"service versions":    {of: each(changesOfVersions), inSnapshot: true},
 	"pods":                {of: records("", "id", all), inSnapshot: true},
-	"service groups":      {of: func(v any, _ time.Time) any { return groupTree(v) }, inSnapshot: true},
+	"service groups":      {of: one(groupTree), inSnapshot: true},
 	"deployments":         {of: records("", "id", deployment), inSnapshot: true},
 	"virtual IPs":         {of: records("services", "name", only("id vip"))},
-	"ingress certificate": {of: whole()},
+	"ingress certificate": {of: one(all)},
 
 	"volumes":          {of: records("volumes", "instanceId", serviceVolume)},
 	"volumes on nodes": {of: records("nodes", "node", volumesOfNode)},
@@ -72,99 +71,14 @@ var views = map[string]view{
 	"csi":              {of: records("volumes", "name", all), inSnapshot: true},
 
 	"jobs":         {of: records("", "id", job)},
-	"job versions": {of: whole(), inSnapshot: true},
+	"job versions": {of: one(all), inSnapshot: true},
 	"kubernetes":   {of: kubernetesClusters, inSnapshot: true},
 
 	"webhooks":          {of: records("", "name", only("host severity format delay")), inSnapshot: true},
 	"silences":          {of: records("", "id", all), lifetime: 80 * day, inSnapshot: true},
 	"task failures":     {of: failuresBefore, lifetime: 6 * day},
-	"snapshot schedule": {of: func(v any, _ time.Time) any { return only("to secret key interval_seconds keep")(v) }, inSnapshot: true},
+	"snapshot schedule": {of: one(only("to secret key interval_seconds keep")), inSnapshot: true},
 	"audit":             {of: auditBefore},
-}
-
-// An edit reduces one record. It returns nil to drop the record.
-type edit func(record any) any
-
-func object(v any) e2e.Object {
-	o, _ := v.(e2e.Object) // nil if the release has not reported it
-	return o
-}
-
-func list(v any) []any {
-	l, _ := v.([]any) // likewise
-	return l
-}
-
-func whole() func(any, time.Time) any { return func(v any, _ time.Time) any { return v } }
-
-// each edits the values of an object.
-func each(e edit) func(any, time.Time) any {
-	return func(v any, _ time.Time) any {
-		out := e2e.Object{}
-		for key, record := range object(v) {
-			if edited := e(record); edited != nil {
-				out[key] = edited
-			}
-		}
-		return out
-	}
-}
-
-// records edits the elements of a list, which is the response or a field of it, and indexes them by one of their fields.
-func records(field, key string, e edit) func(any, time.Time) any {
-	return func(v any, _ time.Time) any {
-		if field != "" {
-			v = object(v)[field]
-		}
-		return indexBy(v, key, e)
-	}
-}
-
-func indexBy(records any, key string, e edit) e2e.Object {
-	out := e2e.Object{}
-	for _, record := range list(records) {
-		if edited := e(record); edited != nil {
-			out[fmt.Sprint(object(record)[key])] = without(key)(edited)
-		}
-	}
-	return out
-}
-
-func all(record any) any { return record }
-
-func only(fields string) edit    { return filter(fields, true) }
-func without(fields string) edit { return filter(fields, false) }
-
-func filter(fields string, keep bool) edit {
-	return func(record any) any {
-		out := e2e.Object{}
-		for name, value := range object(record) {
-			if slices.Contains(strings.Fields(fields), name) == keep {
-				out[name] = value
-			}
-		}
-		return out
-	}
-}
-
-// decoded replaces the base64 in a field with its text.
-func decoded(field string) edit {
-	return func(record any) any {
-		out := maps.Clone(object(record))
-		if encoded, ok := out[field].(string); ok {
-			if text, err := base64.StdEncoding.DecodeString(encoded); err == nil {
-				out[field] = string(text)
-			}
-		}
-		return out
-	}
-}
-
-func editAll(records any, e edit) (out []any) {
-	for _, record := range list(records) {
-		out = append(out, e(record))
-	}
-	return out
 }
 
 // unlessKubernetes keeps only the names of a control plane's parts, because each release derives them again from the
@@ -179,6 +93,8 @@ func unlessKubernetes(e edit) edit {
 }
 
 func isKubernetes(id any) bool { return strings.HasPrefix(fmt.Sprint(id), "/kubernetes") }
+
+var agent = only("id attributes domain resources reserved_resources deactivated")
 
 // openPorts omits the DNS server on a node's bridge, which only its containers reach.
 func openPorts(sockets any) any {
@@ -205,8 +121,8 @@ func storedSettings(node any) any {
 }
 
 // settingsThatOpenPorts includes those that open ports without a listening socket.
-func settingsThatOpenPorts(agent any) any {
-	return only("hostname api agent_api docker_user_rules container_ipv6 port_forwarding")(object(agent)["flags"])
+func settingsThatOpenPorts(response any) any {
+	return only("hostname api agent_api docker_user_rules container_ipv6 port_forwarding")(object(response)["flags"])
 }
 
 // unlessExpiring drops the join tokens that last only a day.
@@ -217,9 +133,9 @@ func unlessExpiring(token any) any {
 	return token
 }
 
-// unlessExpiringCredential drops all join tokens, because this list does not show when they expire.
+// unlessExpiringCredential drops the kinds that can expire soon. They have sections of their own.
 func unlessExpiringCredential(credential any) any {
-	if object(credential)["kind"] == "join-token" {
+	if kind := object(credential)["kind"]; kind == "join-token" || kind == "silence" {
 		return nil
 	}
 	return without("command")(credential)
@@ -320,7 +236,7 @@ func job(record any) any {
 	out := maps.Clone(object(record))
 	out["schedules"] = editAll(out["schedules"], without("nextRunAt"))
 	out["activeRuns"] = indexBy(out["activeRuns"], "id", only("createdAt status parameters"))
-	out["history"] = without("skippedCount lastSkippedAt")(out["history"])
+	out["history"] = without("skippedCount lastSkippedAt lastSkipReason")(out["history"]) // runs are missed as years pass
 	return out
 }
 
@@ -346,7 +262,8 @@ func auditBefore(v any, written time.Time) any {
 	for _, record := range list(v) {
 		if r := object(before(written, all)(record)); r != nil {
 			target, _ := r["target"].(string) // optional
-			out[fmt.Sprint(r["time"])] = strings.TrimSpace(fmt.Sprint(r["user"], " ", r["action"], " ", r["status"], " ", target))
+			line := fmt.Sprintln(r["user"], r["action"], r["status"], target)
+			out[fmt.Sprint(r["time"])] = strings.TrimSpace(line)
 		}
 	}
 	return out

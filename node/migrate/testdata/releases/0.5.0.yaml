@@ -170,7 +170,6 @@ credentials:
   corp: {holder: "http://127.0.0.1:9000/sso", issuer: alice, kind: sso-provider}
   corp/team: {holder: deployer, issuer: alice, kind: sso-rule}
   fdxmh3ml: {holder: alice, issuer: "muster:root", kind: api-token}
-  jlh6zunf3w: {expires: "2027-03-29T22:04:10.183054738Z", holder: /shop/unplaced, issuer: alice, kind: silence}
   o2gtsa2n: {expires: "2125-07-30T14:03:23.411Z", holder: bob, issuer: alice, kind: api-token}
   ops: {holder: "127.0.0.1:9000", issuer: alice, kind: webhook}
   qdtb2q3y: {holder: ann, issuer: alice, kind: api-token}

@@ -235,7 +235,6 @@ credentials:
   voter2: {holder: any, issuer: "muster:root", kind: node}
   voter3: {holder: any, issuer: "muster:root", kind: node}
   worker.example: {holder: worker, issuer: "muster:root", kind: node}
-  wyakqmuhsw: {expires: "2027-03-29T22:05:24.753294578Z", holder: /shop/unplaced, issuer: alice, kind: silence}
   zki6bfxc: {holder: alice, issuer: "muster:root", kind: api-token}
 
 token policy:

@@ -160,7 +160,6 @@ credentials:
   qe7vriti: {holder: alice, issuer: "muster:root", kind: api-token}
   wh7p6jv5: {holder: alice, issuer: alice, kind: api-token}
   worker.example: {holder: worker, issuer: "muster:root", kind: node}
-  ymwxu52uf3: {expires: "2027-03-29T22:08:53.995622936Z", holder: /shop/unplaced, issuer: alice, kind: silence}
 
 token policy:
   maxTtlSeconds: 259200000

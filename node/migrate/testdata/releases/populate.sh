@@ -2,14 +2,14 @@
 # Creates the content of a fixture. deploy/release/fixture/write runs each phase on a simulated machine.
 #   enroll    on each machine, before its daemon starts
 #   populate  on the first machine
-#   finish    after an upgrade
+#   finish    after an upgrade to 0.7.0
 #   save      last
 # VOTERS is the number of voters. With COMPACT, the Raft log is compacted. FORMAT is the data format of an older binary.
 #
-# Add everything that a new release can store. Nothing may expire, or depend on the date or on the test machine.
-set -euo pipefail
+# Add everything that a new release can store. Nothing may depend on the test machine. What expires needs a lifetime
+# in the views of deploy/e2e/releases.
+set -Eeuo pipefail
 trap 'echo "populate.sh: line $LINENO failed: $BASH_COMMAND" >&2' ERR
-set -o errtrace
 here=$(dirname "$0")
 cd /var/lib/shared
 export XDG_CONFIG_HOME=$PWD/config HOME=/var/lib/home
@@ -98,7 +98,7 @@ enroll() {
 		retry test -s voter-token
 		retry muster join --region north --zone a "$(cat voter-token)"
 	fi
-	if [ "$HOSTNAME" = voter1 ] && [ "$VOTERS" -gt 1 ]; then
+	if [ "$HOSTNAME" = voter1 ] && [ "$VOTERS" -gt 1 ]; then # the daemon starts after this phase
 		(retry muster token list && muster token create --uses 2 | sed -n 1p >voter-token) &
 	fi
 }
@@ -144,7 +144,8 @@ configure_nodes() {
 	muster token create --role worker --uses 3 --ttl 0 >/dev/null
 	muster token rm "$(muster token create -o json | jq -r .id)"
 	# The window is in the year 2200.
-	api /maintenance/schedule -d '{"windows": [{"machine_ids": [{"hostname": "due.example"}, {"hostname": "down.example"}],
+	api /maintenance/schedule -d '{"windows": [{
+		"machine_ids": [{"hostname": "due.example"}, {"hostname": "down.example"}],
 		"unavailability": {"start": {"nanoseconds": 7258118400000000000}, "duration": {"nanoseconds": 3600000000000}}}]}'
 	api /machine/down -d '[{"hostname": "down.example"}]'
 	muster join --dir /var/lib/removed --name removed --role worker "$(cat join-token)"
@@ -154,7 +155,8 @@ configure_nodes() {
 	since 4 || return 0
 	muster token create --role worker --pool shops --label city=oslo --ttl 0 >/dev/null
 	muster node set $worker --label city=bergen
-	muster node settings set passwords --all gc_delay=2d 'executor_environment_variables={"PROFILE_PASSWORD":"profile-password"}'
+	muster node settings set passwords --all gc_delay=2d \
+		'executor_environment_variables={"PROFILE_PASSWORD":"profile-password"}'
 	retry is_settled
 	muster node settings set shops --in-pool shops image_download_rate=2MB
 }
@@ -163,7 +165,8 @@ share_resources() {
 	muster role quota set keeper --guarantee 'cpus:1' --limit 'cpus:2;mem:1024'
 	muster role weight set keeper 2.5
 	since 4 || return 0
-	muster group set /team --cpus 2 --mem 1024 --isolated --allow no-image $(only 5 '--egress 192.0.2.0/24') $(only 6 '--weight 2')
+	muster group set /team --cpus 2 --mem 1024 --isolated --allow no-image \
+		$(only 5 '--egress 192.0.2.0/24') $(only 6 '--weight 2')
 }
 
 # The framework stays connected until the daemons stop, so the cluster stores no deadline for it.
@@ -172,7 +175,8 @@ run_framework() {
 	agent=$(api /slaves | jq -r ".slaves[] | select(.hostname == \"$worker\") | .id")
 	muster role reserve "$agent" keeper 'cpus:0.5;mem:64;disk:16'
 	muster volume create "$agent" keeper kept 16 --path data
-	api /api/v1/scheduler -N -D /var/lib/headers -o /var/lib/events -d '{"type": "SUBSCRIBE", "subscribe": {"framework_info": {
+	api /api/v1/scheduler -N -D /var/lib/headers -o /var/lib/events -d '{"type": "SUBSCRIBE",
+		"subscribe": {"framework_info": {
 		"user": "root", "name": "keeper", "roles": ["keeper"], "failover_timeout": 604800, "checkpoint": true,
 		"capabilities": [{"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}]}}}' >/dev/null 2>&1 &
 	retry grep -q '"persistence"' /var/lib/events
@@ -197,8 +201,8 @@ run_framework() {
 set_variable() {
 	local LOGIN=$1 version
 	version=$(api '/muster/v1/variables?space=/etl&name=offset' | jq -r '.version // ""')
-	api /muster/v1/variables -o /dev/null \
-		-d "{\"space\": \"/etl\", \"name\": \"offset\", \"value\": \"$(printf %s "$2" | base64)\", \"replaces\": \"$version\"}"
+	jq -n --arg text "$2" --arg replaces "$version" '{space: "/etl", name: "offset", value: $text | @base64, $replaces}' |
+		api /muster/v1/variables -o /dev/null -d @-
 }
 
 store_variables() {
@@ -235,7 +239,8 @@ push_image() {
 	echo "from the image $1" >"$dir/root/seed/file"
 	tar -C "$dir/root" -cf "$dir/layer.tar" seed tmp
 	jq -n --argjson config "$2" --arg layer "sha256:$(sha256sum <"$dir/layer.tar" | cut -c-64)" \
-		'{os: "linux", architecture: "amd64", config: ({Env: ["PATH=/bin"]} + $config), rootfs: {type: "layers", diff_ids: [$layer]}}' \
+		'{os: "linux", architecture: "amd64", config: ({Env: ["PATH=/bin"]} + $config),
+		  rootfs: {type: "layers", diff_ids: [$layer]}}' \
 		>"$dir/config.json"
 	echo "[{\"Config\": \"config.json\", \"RepoTags\": [\"$1\"], \"Layers\": [\"layer.tar\"]}]" >"$dir/manifest.json"
 	tar -C "$dir" -cf "$dir.tar" manifest.json config.json layer.tar
@@ -344,7 +349,10 @@ run_services() {
 		  SHOW: 'grep -RH . first s3 site/; echo PASSWORD=\$PASSWORD PROFILE_PASSWORD=\$PROFILE_PASSWORD'
 		container:
 		  type: MESOS
-		  volumes: [{containerPath: first, secret: first}, {containerPath: s3, secret: s3}, {containerPath: site, config: site}]
+		  volumes:
+		  - {containerPath: first, secret: first}
+		  - {containerPath: s3, secret: s3}
+		  - {containerPath: site, config: site}
 	END
 	deploy <<-END
 		id: /shop/web
@@ -404,10 +412,13 @@ run_jobs() {
 		  $(only 3 'count: 2')
 		  $(only 3 'parameters: {DAY: {default: today}}')
 		  $(only 5 'parallelism: 1')
-		schedules: [{id: leap-day, cron: "30 2 29 2 *", timezone: Europe/Oslo, startingDeadlineSeconds: 60, concurrencyPolicy: FORBID}]
+		schedules:
+		- {id: leap-day, cron: "30 2 29 2 *", timezone: Europe/Oslo, startingDeadlineSeconds: 60,
+		   concurrencyPolicy: FORBID}
 	END
 	create_job <<-END
-		{id: shop.report, dependencies: [{id: shop.extract$(only 6 ', results: part-*')}], run: {cmd: "true", cpus: 0.1, mem: 32}}
+		{id: shop.report, dependencies: [{id: shop.extract$(only 6 ', results: part-*')}],
+		 run: {cmd: "true", cpus: 0.1, mem: 32}}
 	END
 	create_job <<<'{id: shop.broken, run: {cmd: "echo no such table >&2; exit 3", cpus: 0.1, mem: 32}}'
 	create_job <<-END
@@ -450,7 +461,8 @@ configure_monitoring() {
 
 configure_logins() {
 	echo client-password >/var/lib/client-secret
-	muster user sso set corp --issuer $servers/sso --client-id muster --client-secret-file /var/lib/client-secret --scopes groups
+	muster user sso set corp --issuer $servers/sso --client-id muster \
+		--client-secret-file /var/lib/client-secret --scopes groups
 	muster user sso rule set corp team --claim groups=team --role deployer --group /team
 	muster user sso set ci --ci --issuer $servers/sso --client-id muster-ci
 	muster user sso rule set ci shop --claim repository=acme/shop --role deployer --group /shop
@@ -458,11 +470,12 @@ configure_logins() {
 
 # A snapshot replaces the log once 32 MiB have been written, and the last 64 entries remain.
 compact_log() {
-	local round
-	printf '{"space": "/filler", "name": "zeros", "value": "%s"}' "$(head -c 1000000 /dev/zero | base64 -w0)" >/var/lib/filler
+	local round version
+	printf '{"space": "/filler", "name": "zeros", "value": "%s"}' "$(head -c 1000000 /dev/zero | base64 -w0)" \
+		>/var/lib/filler
 	for round in $(seq 35); do
-		api "/muster/v1/variables?space=/filler&name=zeros&version=$(api /muster/v1/variables -d @/var/lib/filler | jq -r .version)" \
-			-X DELETE -o /dev/null
+		version=$(api /muster/v1/variables -d @/var/lib/filler | jq -r .version)
+		api "/muster/v1/variables?space=/filler&name=zeros&version=$version" -X DELETE -o /dev/null
 	done
 	retry ls /var/lib/muster/quorum/snapshots/*/state.bin
 }
