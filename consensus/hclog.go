@@ -2,9 +2,11 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -16,6 +18,9 @@ type raftLog struct {
 	log  *slog.Logger
 	last map[string]time.Time // when each message was last logged; bounded, because the messages are constants
 }
+
+// ErrLogged marks an error of Transport.Dial whose cause the caller has logged, so that each retry does not repeat it.
+var ErrLogged = errors.New("cannot connect")
 
 const repeatAfter = 10 * time.Second
 
@@ -36,6 +41,9 @@ func (l *raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	case hclog.Error:
 		to = slog.LevelWarn
 	}
+	if slices.ContainsFunc(args, isLogged) {
+		to = slog.LevelDebug
+	}
 	if !l.log.Enabled(context.Background(), to) {
 		return
 	}
@@ -50,6 +58,11 @@ func (l *raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		attrs = append(attrs, fmt.Sprint(args[i]), plain(args[i+1]))
 	}
 	l.log.Log(context.Background(), to, msg, attrs...)
+}
+
+func isLogged(arg any) bool {
+	err, _ := arg.(error)
+	return errors.Is(err, ErrLogged)
 }
 
 // plain converts hclog's format values, errors and Stringers to strings.

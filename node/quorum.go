@@ -10,6 +10,7 @@ import (
 	"muster/consensus"
 	"muster/consensus/elect"
 	"muster/offers/registry"
+	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
@@ -30,7 +31,11 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		Nodes: func() []elect.Node { return n.peers.VoterCandidates() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
 	}, consensus.Transport{
 		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
-			return n.mesh.DialEarly(ctx, identity.PeerID(peer), n.raftProtocol())
+			conn, err := n.mesh.DialEarly(ctx, identity.PeerID(peer), n.raftProtocol())
+			if errors.Is(err, host.ErrOldRelease) {
+				return nil, fmt.Errorf("%w: %w", consensus.ErrLogged, err)
+			}
+			return conn, err
 		},
 		DialSide: func(ctx context.Context, peer string) (net.Conn, error) {
 			return n.mesh.DialSide(ctx, identity.PeerID(peer), n.raftProtocol())

@@ -11,7 +11,7 @@ import (
 // Clone is a machine that the reporting node rejects because another machine has, or had, the same identity.
 type Clone struct {
 	Peer    string `json:"peer"`
-	ID      string `json:"id,omitempty"`      // "" if its release is too old to be accepted
+	ID      string `json:"id,omitempty"`
 	Address string `json:"address,omitempty"` // "" if it connects through a relay
 }
 
@@ -39,10 +39,7 @@ func (f *findings) checkClones(s *Snapshot) {
 
 func (f *findings) addClone(n Node, id, from string) {
 	p := f.addNode(NodeCloned, n, "it connects from %s, and another machine used the same identity first", from)
-	p.part, p.Remedy = id, "turn it off; if it is the original, turn the other machine off instead, and "
-	if id == "" {
-		p.Remedy += "restart the original's daemon"
-	} else {
-		p.Remedy += fmt.Sprintf("run `muster node accept %s --machine %s`", shellescape.Quote(p.Subject.Name), shellescape.Quote(id))
-	}
+	p.part = id
+	p.Remedy = fmt.Sprintf("turn it off; if it is the original, turn the other machine off instead, and "+
+		"run `muster node accept %s --machine %s`", shellescape.Quote(p.Subject.Name), shellescape.Quote(id))
 }

@@ -44,7 +44,7 @@ type OldReleaseError struct {
 
 func (e OldReleaseError) Error() string {
 	return fmt.Sprintf("node %s runs muster %s, which cannot share a cluster with %s: stop its daemon, "+
-		"install %[3]s by hand, and start it; it keeps its data and its tasks", e.Node, e.Release, e.Own)
+		"install %[3]s by hand, and start it; it keeps its data", e.Node, e.Release, e.Own)
 }
 
 func (OldReleaseError) Unwrap() error { return ErrOldRelease }
