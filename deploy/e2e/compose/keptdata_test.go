@@ -75,7 +75,7 @@ func TestComposeAdoptsVolumesWithoutRecord(t *testing.T) {
 
 	asDeployer(func() { p.Run("down", "--volumes") })
 	e2e.Await(t, "the volume of the deleted service to reach the trash", func() bool {
-		return strings.Count(string(e2e.CLI(t, "volume", "list")), "trashed") == 4
+		return strings.Count(string(e2e.CLI(t, "volume", "list")), "trashed") == 5
 	})
 	e2e.CLI(t, "volume", "undelete", "shop")
 	asDeployer(func() { p.Up(db+rest+`, old: {<<: *box, volumes: ["pg15:/v"]}`, volumes) })
@@ -169,12 +169,12 @@ func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
 	c.Cloud.CLI("image", "push", e2e.ComposeImage(t))
 	p.Write(`db: {<<: *box, volumes: ["data:/v"], deploy: {placement: {constraints: [node.hostname == shop-a]}}}`, "data: {}")
 	c.Cloud.CLI("compose", "-f", p.File, "up")
-	c.Cloud.CLI("exec", "shop/db", "--", "sh", "-c", ">/v/table")
+	c.Cloud.CLI("service", "exec", "shop/db", "--", "sh", "-c", ">/v/table")
 	c.Cloud.CLI("compose", "-f", p.File, "down")
 	for _, name := range []string{"db", "renamed"} {
 		p.Write(name+`: {<<: *box, volumes: ["data:/v", "new:/n"]}, web: {<<: *box, volumes: ["new:/n"]}`, "data: {}, new: {}")
 		c.Cloud.CLI("compose", "-f", p.File, "up")
-		c.Cloud.CLI("exec", "shop/"+name, "--", "cat", "/v/table")
+		c.Cloud.CLI("service", "exec", "shop/"+name, "--", "cat", "/v/table")
 	}
 	c.Cloud.CLI("compose", "-f", p.File, "down", "--volumes")
 }

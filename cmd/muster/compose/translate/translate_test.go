@@ -124,7 +124,7 @@ func TestServiceKeys(t *testing.T) {
 
 		`x-muster: {cpuClass: batch}`:                        {"service /my-shop/web", "cpuClass:batch"},
 		`x-muster: {cpuClass: batch, schedule: "0 3 * * *"}`: {"job my-shop.web", "cpuClass:batch"},
-		`x-muster: {schedule: "0 4 * * *"}`:                  {ServiceLabel + ":web", "!cpuClass"}, // the label exempts it from BatchJobs
+		`x-muster: {schedule: "0 4 * * *"}`:                  {ServiceLabel + ":web", "!cpuClass"}, // the label keeps it out of batch
 
 		`mem_limit: 1g, cpus: 0.5`: {"mem:64", "resourceLimits:{cpus:0.5,mem:1024}"},
 		`mem_limit: 40m`:           {"mem:40", "resourceLimits:{cpus:unlimited,mem:40}"},
