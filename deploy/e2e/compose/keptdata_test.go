@@ -128,8 +128,12 @@ func TestComposeRejectsUpdateThatLosesImageVolume(t *testing.T) {
 		return "first: {<<: *box, image: database, deploy: {update_config: {order: start-first}}, " + first + "}, " +
 			"own: {<<: *box, image: database, " + composeOwnVolume + ", " + own + "}"
 	}
-	const change, named, shared = "environment: [V=2]", `volumes: ["data:/image"]`, "data: {x-muster: {scope: shared}}"
-	const tmpfs = "tmpfs: [/image]"
+	const (
+		change = "environment: [V=2]"
+		named  = `volumes: ["data:/image"]`
+		shared = "data: {x-muster: {scope: shared}}"
+		tmpfs  = "tmpfs: [/image]"
+	)
 	p := e2e.NewComposeProject(t)
 	p.Write(file("", ""), "")
 	deployUninspected(p)
