@@ -298,7 +298,7 @@ var mayImport = map[string][]string{
 	"deploy/bench":        {"node/volumes/s3/s3test", "telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/schemas":      {"node/config", "node/frameworks/definition", "node/frameworks/jobs"},
 	"deploy/e2e/drift":    {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy/e2e/releases": {"deploy/release", "deploy/release/fixture", "deploy/testbed", "isolate/isolatetest", "isolate/lib/crash", "node/client", "node/migrate", "offers/mesos"},
+	"deploy/e2e/releases": {"deploy/release", "deploy/release/fixture", "deploy/testbed", "isolate/isolatetest", "isolate/lib/crash", "node/client", "node/migrate", "offers/extension/composelabel", "offers/mesos"},
 	"deploy": {"offers/registry", "node/volumes/s3/s3test", "offers/extension/tasklabel", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
+	"muster/offers/extension/composelabel"
 )
 
 // A view reduces the responses of a section to what is stored, by dropping what changes when a cluster restarts.
@@ -168,7 +169,12 @@ func definition(service any) any {
 	if object(service)["mode"] == "global" {
 		status += " instances" // the number of nodes
 	}
-	return without(status)(service)
+	out := object(without(status)(service))
+	if labels := maps.Clone(object(out["labels"])); labels[composelabel.Follows] != nil {
+		labels[composelabel.Follows] = "present" // its value changes when a restored cluster starts to track the volumes
+		out["labels"] = labels
+	}
+	return out
 }
 
 // changesOfVersions returns a service's first definition, and the fields that each later one has changed.

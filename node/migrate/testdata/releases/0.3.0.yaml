@@ -274,7 +274,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.endpoint-mode: vip
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.items: "secret:/blog/password"
       muster.compose.node: voter1
       muster.compose.project: blog
@@ -327,7 +327,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.endpoint-mode: vip
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.items: "config:/blog/bind.site.conf"
       muster.compose.node: voter1
       muster.compose.project: blog

@@ -327,7 +327,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.endpoint-mode: vip
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:a9dd8933081455aecff91e722188d427d26adb233c1cd739dd0d11fa0684a041\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "secret:/blog/password"
@@ -388,7 +388,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.endpoint-mode: vip
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:a9dd8933081455aecff91e722188d427d26adb233c1cd739dd0d11fa0684a041\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "config:/blog/bind.site.conf"

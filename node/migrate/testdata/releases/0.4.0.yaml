@@ -405,7 +405,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.endpoint-mode: vip
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:618790ef1599f304c6d3779600a09c296920637c12c15dba4b932d614152ee74\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "secret:/blog/password"
@@ -466,7 +466,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.endpoint-mode: vip
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:618790ef1599f304c6d3779600a09c296920637c12c15dba4b932d614152ee74\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "config:/blog/bind.site.conf"

@@ -360,7 +360,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.edition: "2"
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:336e2bfa89785744768a8620332594cdb49c52f6c74e609a1fba66aeee7a5440\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "secret:/blog/password"
@@ -422,7 +422,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.edition: "2"
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:336e2bfa89785744768a8620332594cdb49c52f6c74e609a1fba66aeee7a5440\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "config:/blog/bind.site.conf"

@@ -421,7 +421,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.edition: "2"
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:47722daab1931aa3a76d3c22bbc291426cfd37092ecabc8d5abc71f71b49cd7e\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "secret:/blog/password"
@@ -483,7 +483,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.edition: "2"
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:47722daab1931aa3a76d3c22bbc291426cfd37092ecabc8d5abc71f71b49cd7e\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "config:/blog/bind.site.conf"
@@ -826,7 +826,7 @@ service versions:
       killSelection: YOUNGEST_FIRST
       labels:
         muster.compose.edition: "2"
-        muster.compose.follows: node
+        muster.compose.follows: present
         muster.compose.image: "{\"digest\":\"sha256:47722daab1931aa3a76d3c22bbc291426cfd37092ecabc8d5abc71f71b49cd7e\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "secret:/blog/password"
@@ -886,7 +886,7 @@ service versions:
       killSelection: YOUNGEST_FIRST
       labels:
         muster.compose.edition: "2"
-        muster.compose.follows: node
+        muster.compose.follows: present
         muster.compose.image: "{\"digest\":\"sha256:47722daab1931aa3a76d3c22bbc291426cfd37092ecabc8d5abc71f71b49cd7e\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "config:/blog/bind.site.conf"

@@ -345,7 +345,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.edition: "2"
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:50bcaf1f3b176b95267c00b4d00dfc5aee3a910bd23512cdf1f8dc7b45e08833\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "secret:/blog/password"
@@ -407,7 +407,7 @@ services:
     killSelection: YOUNGEST_FIRST
     labels:
       muster.compose.edition: "2"
-      muster.compose.follows: node
+      muster.compose.follows: present
       muster.compose.image: "{\"digest\":\"sha256:50bcaf1f3b176b95267c00b4d00dfc5aee3a910bd23512cdf1f8dc7b45e08833\",\"defaults\":{}}"
       muster.compose.image-volumes: none
       muster.compose.items: "config:/blog/bind.site.conf"
@@ -751,7 +751,7 @@ service versions:
       killSelection: YOUNGEST_FIRST
       labels:
         muster.compose.edition: "2"
-        muster.compose.follows: node
+        muster.compose.follows: present
         muster.compose.image: "{\"digest\":\"sha256:50bcaf1f3b176b95267c00b4d00dfc5aee3a910bd23512cdf1f8dc7b45e08833\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "secret:/blog/password"
@@ -811,7 +811,7 @@ service versions:
       killSelection: YOUNGEST_FIRST
       labels:
         muster.compose.edition: "2"
-        muster.compose.follows: node
+        muster.compose.follows: present
         muster.compose.image: "{\"digest\":\"sha256:50bcaf1f3b176b95267c00b4d00dfc5aee3a910bd23512cdf1f8dc7b45e08833\",\"defaults\":{}}"
         muster.compose.image-volumes: none
         muster.compose.items: "config:/blog/bind.site.conf"
