@@ -60,6 +60,11 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 		s.standbys.retain(sv.copies.bySource()[i.ID()]...)
 	}
 	s.backups.followAttach(now, sv, i, index)
+	// The displaced volumes take over the spare's index. Once they have run there, their generation tells a recovery so,
+	// even if the attached ones have not run. Those are promoted last, because they must have the higher generation.
+	if holder := sv.residentAt(index); holder != nil && !orphaned {
+		sv.promoteVolumes(holder, i.Index)
+	}
 	sv.promoteVolumes(i, index)
 	spare, displacedTo := true, i.Index
 	if orphaned {
