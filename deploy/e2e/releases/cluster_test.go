@@ -178,7 +178,11 @@ func (c *cluster) readSection(ctx context.Context, s fixture.Section) (content a
 // expectContent waits until each selected section equals the listing, and agrees with the report of the old release.
 func (c *cluster) expectContent(selects func(view) bool) {
 	c.t.Helper()
-	listing := c.readListing()
+	c.expectListing(c.readListing(), selects)
+}
+
+func (c *cluster) expectListing(listing map[string]string, selects func(view) bool) {
+	c.t.Helper()
 	c.awaitSections(selects, func(name, text string) string {
 		if text == listing[name] {
 			return ""

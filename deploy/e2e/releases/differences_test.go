@@ -10,6 +10,8 @@ import (
 var differences = []*regexp.Regexp{
 	// Compose has added the second constraint, to keep the users of a shared volume together. A label now does that.
 	regexp.MustCompile(`^0\.[345]\.0 > services > /blog/\w+ > constraints: was .*, is \[\[hostname, IS, voter1\]\]$`),
+	// After a snapshot is restored, the users of a shared volume follow it. The listings show that they otherwise do not.
+	regexp.MustCompile(`^[^ ]+ > services > /blog/\w+ > labels > muster.compose.follows: was node, is volumes$`),
 	// A Kubernetes cluster that predates the baseline gets it.
 	regexp.MustCompile(`^0\.[45]\.0(-adopted)? > kubernetes > .*baseline: was .*, is true$`),
 }
