@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 
 	"muster/isolate"
-	"muster/isolate/isolatetest"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -28,35 +27,19 @@ func (d slowStatusDriver) Start(ctx context.Context, spec isolate.Spec) (isolate
 	return d.Driver.Start(ctx, spec)
 }
 
-func (r *rig) launchBatch(cpuClasses *bool) {
+func (r *rig) launchBatch() {
 	job := command("job")
 	job.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.CPUClass), Value: new(tasklabel.BatchClass)}}}
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
-		Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{job}, CpuClasses: cpuClasses,
+		Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{job},
 	}}})
 	r.settle()
-}
-
-func TestBatchLabelIsIgnoredUnlessTheLeaderEnablesIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
-			if s.Batch {
-				t.Error("the container starts in the batch class")
-			}
-			return isolatetest.Behavior{}
-		}).ready()
-		defer r.end()
-		r.launchBatch(nil)
-		if task := r.agent.State().Tasks[0]; task.Batch || !task.Running {
-			t.Errorf("Batch = %v, Running = %v; want a running task in the service class", task.Batch, task.Running)
-		}
-	})
 }
 
 func TestBatchTaskKeepsItsClassThroughoutARecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
-		r.launchBatch(new(true))
+		r.launchBatch()
 		r.kill()
 
 		release := make(chan struct{})

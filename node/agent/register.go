@@ -47,9 +47,9 @@ func (a *Agent) disconnected() {
 // register sends the leader a registration with the agent's resources, tasks, executors and operations.
 func (a *Agent) register() {
 	a.link.Stale = false
-	full := a.diskUnusable() || len(a.fitness.Containers) > 0 // leaders of all releases then stop offering the agent
+	full := a.diskUnusable() || len(a.fitness.Containers) > 0 // the leader then stops offering the agent
 	m := &protocol.Register{
-		ConfinesFrameworks: new(true),
+		ConfinesFrameworks: new(true), // for a leader of 0.7.0
 		Agent:              a.info(),
 		AttributeTexts:     machine.AttributeTexts(a.cfg.Attributes),
 		Architecture:       new(runtime.GOARCH),

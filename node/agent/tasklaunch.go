@@ -89,7 +89,7 @@ func (a *Agent) addTasks(m *protocol.RunTask, proofs map[string][]byte) []*workl
 		t.Launch.Group = group
 		t.Launch.SecretGrants = m.GetSecretGrants()[key.Task]
 		t.Launch.Proof = proofs[claim.TaskName(key.Task)]
-		t.Launch.CpuClasses = m.CpuClasses
+		t.Launch.CpuClasses = m.CpuClasses // only 0.7.0 reads it, after a rollback
 		if launchesExecutor(t) {
 			t.Executor.Launch.CpuClasses = m.CpuClasses
 			t.Executor.Launch.SecretGrants = m.GetExecutorSecretGrants()

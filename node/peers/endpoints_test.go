@@ -16,7 +16,7 @@ func cloudNode(n int, role, name string) directory.Node {
 	d := directory.Node{Alive: true}
 	d.API = public + ":5050"
 	d.Labels = map[string]string{
-		RoleLabel: role, RankedLabel: "yes", APIsLabel: FormatAPIs([]string{d.API, private + ":5050"}, name),
+		RoleLabel: role, APIsLabel: FormatAPIs([]string{d.API, private + ":5050"}, name),
 	}
 	d.Addresses = []string{"/ip4/" + private + "/udp/5055/quic-v1", "/ip4/" + public + "/udp/5055/quic-v1"}
 	return d

@@ -47,7 +47,7 @@ func CheckLineage(lineage string) error {
 }
 
 // attributes can hold the record, in order of preference. Tasks cannot access the first, but it needs CAP_SYS_ADMIN and
-// a local file system. The moves and backups of all releases skip attributes that end in ".muster.volume".
+// a local file system. Moves and backups skip attributes that end in ".muster.volume".
 var attributes = []string{"trusted.history.muster.volume", "user.history.muster.volume"}
 
 // ErrNoRecord means that a directory has no valid record.

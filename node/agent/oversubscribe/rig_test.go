@@ -105,7 +105,7 @@ func (r *rig) launch(f *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) {
 // group launches tasks as a task group under the given default executor, or as separate tasks if it is nil.
 func (r *rig) group(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
-	run := &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e, CpuClasses: new(true)}
+	run := &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 	r.settle()
 }

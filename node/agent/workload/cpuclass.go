@@ -22,10 +22,6 @@ func (e *Executor) isBatch() bool {
 	return e.requestsBatch()
 }
 
-func (t *Task) requestsBatch() bool {
-	return t.Launch.GetCpuClasses() && tasklabel.IsBatch(t.Info().GetLabels())
-}
+func (t *Task) requestsBatch() bool { return tasklabel.IsBatch(t.Info().GetLabels()) }
 
-func (e *Executor) requestsBatch() bool {
-	return e.Launch.GetCpuClasses() && tasklabel.IsBatch(e.Info().GetLabels())
-}
+func (e *Executor) requestsBatch() bool { return tasklabel.IsBatch(e.Info().GetLabels()) }

@@ -16,7 +16,7 @@ func TestAPIIsNeverAClosedPort(t *testing.T) {
 		{"127.0.0.2", "127.0.0.1:5050", "127.0.0.1:5050"},
 	} {
 		var d directory.Node
-		d.API, d.Labels = test.api, map[string]string{RankedLabel: "yes"}
+		d.API, d.Labels = test.api, map[string]string{}
 		d.Addresses = []string{"/ip4/" + test.mesh + "/tcp/5055", "/ip4/192.0.2.2/tcp/5055"}
 		if got := API(d).String(); got != test.want {
 			t.Errorf("%+v: got %s", test, got)
