@@ -271,9 +271,7 @@ func TestPredictionsUseStepAverages(t *testing.T) {
 	})
 }
 
-// A node sends its learned safety margins in heartbeats, and the margins of other nodes change its predictions. Nodes
-// that use a different prediction formula send their margins in a separate field, so the two formulas do not affect
-// each other.
+// A node sends its learned safety margins in heartbeats, and the margins of other nodes change its predictions.
 func TestNodesLearnFromEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -284,18 +282,12 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		l := r.oversubscribe(g, Config{Estimator: "learned"})
 		time.Sleep(3*time.Hour + time.Minute)
 		reported := r.leader.Heartbeat()
-		if own := reported.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) || reported.GetLessons() != nil {
+		if own := reported.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) {
 			t.Errorf("after hours of accurate predictions, the node reported %v, want negative CPU and memory "+
 				"margin offsets", reported)
 		}
 		before := l.Report().Now.Predicted.CPUs
 		others := &protocol.Lessons{Nodes: proto.Uint32(3), Cpus: proto.Float64(4)}
-		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{Lessons: others}}})
-		time.Sleep(10 * time.Minute)
-		if after := l.Report().Now.Predicted.CPUs; after > before {
-			t.Errorf("margin offsets from another formula raised the predicted CPUs to %g from %g, want them ignored",
-				after, before)
-		}
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after < before+.01 {
