@@ -122,7 +122,7 @@ func (n nodeStatus) describeState() string {
 	if n.Suspended != "" {
 		state += ", suspended"
 	}
-	if n.Role == "gateway" {
+	if n.Role == "gateway" && n.agent == nil { // a former worker keeps its agent until its tasks have ended
 		n.agentState = ""
 	}
 	return state + withPrefix(", out of the quorum: ", n.Fault) + withPrefix(", ", n.agentState)

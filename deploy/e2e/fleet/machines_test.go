@@ -28,7 +28,7 @@ func (f *fleet) replaceMachine() {
 	logs(old, "failed to join the cluster; retrying")
 	text := token("token", "create", "--role", "worker", "--pool", "outlets", "--label", "shop=shop3")
 	e2e.NoError(f.t, os.WriteFile(tokenFile, []byte("\ufeff"+text+"\r\n"), 0o600))
-	f.awaitOutput("till-3", "node", "resources")
+	f.awaitOutput("till-3", "node", "resources", "-o", "json")
 
 	var services []string
 	for _, s := range [][2]string{{"stock", "replicated"}, {"sales", "global"}, {"cache", "global"}} {

@@ -56,7 +56,12 @@ func TestWorkRunsOnlyInThePoolsThatItNames_Long(t *testing.T) {
 	if repeated := l.awaitWrites(); len(repeated) > 0 {
 		t.Errorf("the database lost the writes %v", repeated)
 	}
-	l.reject("in the pool shops", "volume", "recover", l.retainedCopy())
+	var moves []struct{ ID string }
+	e2e.ParseJSON(t, []byte(l.run("service", "move", "/db", "-o", "json")), &moves)
+	code, text := e2e.Post(t, d.URL()+"/v2/moves/"+moves[0].ID+"/revert", "", "")
+	if !strings.Contains(text, "in the pool shops") {
+		t.Errorf("got %d %s, want the revert to be rejected", code, text)
+	}
 
 	token := d.NewJoinToken("--role", "worker", "--pool", "shops", "--label", "country=se")
 	_, err = e2e.TryCLI("join", token.Token, "--dir", filepath.Join(t.TempDir(), "node"), "--no-mdns", "--name", "new")
