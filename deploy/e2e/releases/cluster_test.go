@@ -168,11 +168,22 @@ func (c *cluster) readSection(ctx context.Context, s fixture.Section) (content a
 	content = views[s.Name].of(responses, c.reported.Time)
 	if reported := c.reportedView(s.Name); reported != nil {
 		changes = changedValues(c.name+" > "+s.Name, reported, content)
-		if s.Name == "ports" { // here, nothing may be added either
-			changes = append(changes, changedValues(c.name+" > closed ports", content, reported)...)
+		if s.Name == "ports" {
+			changes = append(changes, openedPorts(reported, content)...)
 		}
 	}
 	return content, slices.DeleteFunc(changes, isIntended), nil
+}
+
+func openedPorts(reported, current any) (changes []string) {
+	for machine, ports := range object(current) {
+		for port := range object(ports) {
+			if object(object(reported)[machine])[port] == nil {
+				changes = append(changes, machine+" has opened the port "+port)
+			}
+		}
+	}
+	return changes
 }
 
 // expectContent waits until each selected section equals the listing, and agrees with the report of the old release.
