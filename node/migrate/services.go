@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"muster/offers/registry"
 )
@@ -85,6 +86,21 @@ func splitBackupResults(s *registry.State) []*registry.Entry {
 		}
 		e.set("backup/"+path, "instances", nil)
 		e.set("backup/"+path, "split", true)
+	}
+	return e.entries()
+}
+
+// nameUnavailableVolumes gives the field groupVolume to a service's last failure. Agents up to 0.5.0 named the group
+// volume that they lacked only in the message.
+func nameUnavailableVolumes(s *registry.State) []*registry.Entry {
+	e := newEntryEdits(s, servicesStore)
+	for id, r := range decodeEntries[struct{ LastFailure map[string]any }](e.stored, "service/") {
+		message, _ := r.LastFailure["message"].(string)
+		_, rest, _ := strings.Cut(message, "group volume ")
+		if name, _, found := strings.Cut(rest, " is unavailable: "); found && r.LastFailure["groupVolume"] == nil {
+			r.LastFailure["groupVolume"] = name
+			e.set("service/"+id, "lastFailure", r.LastFailure)
+		}
 	}
 	return e.entries()
 }

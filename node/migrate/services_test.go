@@ -99,3 +99,14 @@ func TestRecordsOfAnUnreadableServiceAreKept(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestLastFailureNamesItsUnavailableVolume(t *testing.T) {
+	const (
+		failure = `{"lastFailure":{"message":"group volume /shop/files is unavailable: it is missing"`
+		other   = `{"lastFailure":{"message":"exited with status 1"}}`
+	)
+	s := migrateServices(t, map[string]string{"service/a": failure + `}}`, "service/b": other, "service/c": `{}`})
+	expectEntries(t, s, servicesStore, map[string]string{
+		"service/a": failure + `,"groupVolume":"/shop/files"}}`, "service/b": other, "service/c": `{}`,
+	})
+}

@@ -26,6 +26,7 @@ var stateSteps = []stateStep{
 	{"instance indexes", assignInstanceIndexes},
 	{"service versions", numberServiceVersions},
 	{"pod limits", pinSharedPodLimits},
+	{"unavailable volumes", nameUnavailableVolumes},
 	{"backup results", splitBackupResults},
 	{"compose projects", pinComposeNetworking},
 	{"idle virtual IPs", renewIdleVIPs},

@@ -113,7 +113,7 @@ func TestLostGroupVolumeIsAwaitedAfterItsServiceIsRecreated(t *testing.T) {
 		w.wantGroupVolumeExpected("c", !definition.IsGlobal())
 		w.replaceNode().wantStart("b:a", true)
 		w.steps("is db#2 FAILED")
-		w.s.services["/db"].LastFailure.Message = "group volume /files is unavailable: its directory is missing"
+		w.s.services["/db"].LastFailure.GroupVolume = "/files"
 		w.wantReported(1, 0)
 
 		w.apply(Change{"/db": nil}, true, nil)

@@ -89,12 +89,12 @@ func (sv *Service) replacesLostCopy(a *definition.App, dir string) bool {
 }
 
 func (sv *Service) failedForGroupVolume() bool {
-	return sv.LastFailure != nil && sv.LastFailure.groupVolume() != ""
+	return sv.LastFailure != nil && sv.LastFailure.GroupVolume != ""
 }
 
 // missingGroupVolume returns the name of the group volume for which the service has last failed.
 func (sv *Service) missingGroupVolume() string {
-	group, dir := path.Dir(sv.id), sv.LastFailure.groupVolume()
+	group, dir := path.Dir(sv.id), sv.LastFailure.GroupVolume
 	volume, _ := generation.SplitGroupPath(strings.TrimPrefix(strings.TrimPrefix(path.Join("/", dir), group), "/"))
 	return path.Join(group, volume)
 }

@@ -3,6 +3,7 @@ package services
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"muster/node/frameworks/services/protection"
@@ -26,6 +27,9 @@ func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
 	} {
 		w := newMoveWorld(t)
 		w.steps("is db#1 FAILED :: "+message, "wait 5s", offer, "is db#2 FAILED :: "+message, "wait 5s")
+		if strings.HasPrefix(message, "group volume /a") { // an agent reports that in the status's labels
+			w.s.services["/db"].LastFailure.GroupVolume = "/a"
+		}
 		_, before, _ := w.s.Service(w.now, "/db")
 		repair(w)
 		if _, after, _ := w.s.Service(w.now, "/db"); !before.Failing || after.Failing {
@@ -36,7 +40,7 @@ func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
 
 func TestMissingGroupVolumeIsNamed(t *testing.T) {
 	for dir, want := range map[string]string{"/shop/uploads/a": "/shop/uploads", "shop/compose/db": "/shop/compose/db"} {
-		sv := &Service{id: "/shop/web", LastFailure: &Failure{Message: "group volume " + dir + " is unavailable: x"}}
+		sv := &Service{id: "/shop/web", LastFailure: &Failure{GroupVolume: dir}}
 		if got := sv.missingGroupVolume(); got != want {
 			t.Errorf("%s: got %q, want %q", dir, got, want)
 		}

@@ -294,7 +294,7 @@ func (sv *Service) summary(now time.Time) Summary {
 
 // groupVolumeRestored reports whether a failure was for a missing group volume, which a later task has mounted.
 func (sv *Service) groupVolumeRestored(f *Failure) bool {
-	if f.groupVolume() != "" {
+	if f.GroupVolume != "" {
 		for _, i := range sv.placed.onAgent[f.Agent] {
 			if i.Running() && !i.Staged.Before(f.Time) {
 				return true

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"cmp"
 	"time"
 
 	"muster/node/frameworks/services/instance"
@@ -20,12 +19,7 @@ type Failure struct {
 	Started time.Time `json:"started,omitzero"` // when the task was launched
 	Time    time.Time `json:"time"`
 
-	GroupVolume string `json:"groupVolume,omitempty"` // the unavailable volume that caused it; see groupVolume
-}
-
-// groupVolume returns the path of the group volume whose absence has caused the failure, or "".
-func (f *Failure) groupVolume() string {
-	return cmp.Or(f.GroupVolume, generation.GroupVolumeInMessage(f.Message))
+	GroupVolume string `json:"groupVolume,omitempty"` // the unavailable volume that caused it
 }
 
 // alive reports whether a task in this state is known to exist on its agent.

@@ -72,12 +72,3 @@ func UnavailableGroupVolume(s *mesos.TaskStatus) string {
 	}
 	return values[failureSubjectLabel]
 }
-
-// GroupVolumeInMessage is UnavailableGroupVolume for agents of 0.5.0 and earlier releases, which send only a message.
-func GroupVolumeInMessage(message string) string {
-	_, rest, _ := strings.Cut(message, "group volume ")
-	if name, _, found := strings.Cut(rest, " is unavailable: "); found {
-		return name
-	}
-	return ""
-}
