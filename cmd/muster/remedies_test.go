@@ -79,6 +79,7 @@ func TestRemediesParse(t *testing.T) {
 	unknown := map[problems.Kind]string{
 		problems.BackupKeyUnusable: "NAME", problems.CheckFailed: "ADDRESS", problems.WebhookFailing: "URL",
 		problems.NodeDown: "TOKEN", problems.NoLeader: "TOKEN",
+		problems.ServiceExceedsImageOwner: "NAME", problems.JobExceedsImageOwner: "NAME",
 	}
 	top := fullRoot()
 	for line := range strings.Lines(readRemedies(t)) {
