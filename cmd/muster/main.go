@@ -19,7 +19,8 @@ func main() {
 	runEmbedded()
 	time.AfterFunc(time.Second, startupgc.Restore)
 	ctx, stop := cancelOnSignal()
-	err := execute(ctx, rootFor(os.Args[1:]), os.Args[1:])
+	args := arguments()
+	err := execute(ctx, rootFor(args), args)
 	stop()
 	if status, ok := err.(cli.ExitStatus); ok {
 		os.Exit(status.ExitCode())

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -9,12 +11,15 @@ import (
 	"muster/cmd/muster/embedded"
 	"muster/cmd/muster/migrate"
 	"muster/cmd/muster/simulate"
+	nodemigrate "muster/node/migrate"
 	"muster/node/network/ingress"
 	"muster/node/network/publish"
 )
 
 // runEmbedded runs an embedded program instead of the CLI, if the process was started as one.
 func runEmbedded() { embedded.Main() }
+
+func arguments() []string { return nodemigrate.Arguments(os.Args[1:]) }
 
 // linuxCommands returns the commands that work with a node's own files or share code with the daemon.
 func linuxCommands() platformCommands {

@@ -2,6 +2,10 @@
 
 package main
 
+import "os"
+
 func runEmbedded() {}
+
+func arguments() []string { return os.Args[1:] }
 
 func linuxCommands() platformCommands { return linuxOnlyPlaceholders() }

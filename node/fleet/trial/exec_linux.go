@@ -36,6 +36,9 @@ func readParentDeathSignal() (signal int32) {
 	return signal
 }
 
+// IsHandedOver reports whether another muster binary has started this process. Call it before Open or Delegate.
+func IsHandedOver() bool { return os.Getenv(handoverVariable) != "" }
+
 // receiveHandover describes this process, and reports whether another muster binary has started it.
 func receiveHandover() (h handover, inherited bool, err error) {
 	text, inherited := os.LookupEnv(handoverVariable)
