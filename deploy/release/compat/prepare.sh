@@ -8,6 +8,9 @@ dir=$PWD/bin/compat
 rm -rf "$dir/sources" "$dir/run"
 mkdir -p "$dir/sources" "$dir/run/bin"
 git archive "$1" | tar -x -C "$dir/sources"
+for commit in $(sed -E '/^#/d; s/ .*//' deploy/release/compat/backports.txt); do
+	git show "$commit" -- deploy/e2e deploy/testbed | patch -s -p1 -d "$dir/sources"
+done
 routes=$dir/sources/deploy/e2e/routes
 sed -E -i -f deploy/release/compat/routes.sed "$routes/routes_test.go" "$routes"/testdata/*.txt
 # The tests pack the current binary as a release, so its manifest must state the current format.
@@ -19,7 +22,7 @@ cp deploy/docs/reference/metrics.md "$dir/run/deploy/docs" # a test compares it 
 cp deploy/e2e/drift/changes.go "$dir/run/deploy/e2e/drift" # the fault run needs a change for each current entry
 cp -r bin/muster bin/libmesos.so bin/clients "$dir/run/bin"
 
-# The upgrade tests start from the release before COMMIT.
-previous=$(sed -n 's/^const Last = "\(.*\)"/\1/p' "$dir/sources/deploy/release/last.go" | grep .)
-CGO_ENABLED=0 go run -trimpath ./deploy/release/build "$previous"
-ln -s "$PWD/bin/muster-$previous" "$PWD/bin/java" "$PWD/bin/kubernetes" "$dir/run/bin"
+# The upgrade tests start from COMMIT, because no earlier release can share a cluster with this one.
+sed -i "s/^const Last = .*/const Last = \"$1\"/" "$dir/sources/deploy/release/last.go"
+CGO_ENABLED=0 go run -trimpath ./deploy/release/build "$1"
+ln -s "$PWD/bin/muster-$1" "$PWD/bin/java" "$PWD/bin/kubernetes" "$dir/run/bin"
