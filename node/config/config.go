@@ -209,10 +209,6 @@ func (c Config) VolumeConfig() volume.Config {
 	return v
 }
 
-// SavedSettingsFile returns the file with the settings that `muster init` or `muster join` got as flags. It is in the
-// identity directory, so that they are deleted when the node leaves its cluster.
-func (c Config) SavedSettingsFile() string { return filepath.Join(c.IdentityDir(), "settings.json") }
-
 // IdentityDir returns the directory for the node's key and membership certificate. QuorumDir holds its Raft state.
 func (c Config) IdentityDir() string { return filepath.Join(c.Dir, "identity") }
 func (c Config) QuorumDir() string   { return filepath.Join(c.Dir, "quorum") }

@@ -1,9 +1,8 @@
 package migrate
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,8 +22,14 @@ func pinnedFile(node config.Config) string {
 	return filepath.Join(node.IdentityDir(), "defaults-migrated")
 }
 
-// MarkNewMember gives a node that is about to become a member all current defaults, however old its cluster is.
-func MarkNewMember(node config.Config) error { return durable.WriteFile(pinnedFile(node), nil, 0o600) }
+// MarkNewMember gives a node that is about to become a member all current defaults, however old its cluster is. It
+// ignores a member that joins again.
+func MarkNewMember(node config.Config) error {
+	if identity.HasMembership(node.IdentityDir()) {
+		return nil
+	}
+	return durable.WriteFile(pinnedFile(node), nil, 0o600)
+}
 
 // pinClosedPorts saves the node's old defaults where the current ones would open a port. They become ordinary saved
 // settings, which a profile, the configuration file or a flag overrides. A profile would arrive after the node listens.
@@ -35,10 +40,15 @@ func pinClosedPorts(node config.Config) (bool, error) {
 	if _, err := os.Stat(pinnedFile(node)); !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	edition, err := editionOfNode(node)
-	if err != nil || edition >= edition070 {
+	created, err := identity.LoadEdition(node.IdentityDir())
+	if err != nil || created >= edition070 {
 		return false, err
 	}
+	adopted, err := adoptedEdition(node)
+	if err != nil {
+		return false, err
+	}
+	edition := max(created, adopted)
 	member, err := identity.LoadCertificate(node.IdentityDir())
 	if err != nil {
 		return false, err
@@ -55,15 +65,12 @@ func pinClosedPorts(node config.Config) (bool, error) {
 	if err := addSavedSettings(node, pins); err != nil {
 		return false, err
 	}
+	// This is needed even without pins, because the adopted defaults disappear with the node's next change of settings.
 	return true, durable.WriteFile(pinnedFile(node), nil, 0o600)
 }
 
-// editionOfNode returns the edition that a node has run with. Adopted defaults have reached it like a profile.
-func editionOfNode(node config.Config) (int, error) {
-	edition, err := identity.LoadEdition(node.IdentityDir())
-	if err != nil {
-		return 0, err
-	}
+// adoptedEdition returns the edition whose defaults have reached a node like a profile, or 0.
+func adoptedEdition(node config.Config) (edition int, _ error) {
 	encoded, err := trial.ReadSettings(node.Dir)
 	if err != nil {
 		return 0, err
@@ -82,26 +89,15 @@ func editionOfNode(node config.Config) (int, error) {
 
 // addSavedSettings saves those of the values for which the node has none yet.
 func addSavedSettings(node config.Config, values map[string]string) error {
-	file := node.SavedSettingsFile()
-	text, err := os.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if len(values) == 0 {
+		return nil
 	}
-	var saved map[string]string
-	if err == nil {
-		if err := json.Unmarshal(text, &saved); err != nil {
-			return fmt.Errorf("%s: %w: correct or delete the file", file, err)
-		}
-	}
-	for key, value := range saved {
-		if value != "" || values[key] == "" { // an empty value selects the default
-			values[key] = value
-		}
-	}
-
-	text, err = json.Marshal(values)
+	saved, err := node.ReadSavedSettings()
 	if err != nil {
 		return err
 	}
-	return durable.WriteWithCopy(file, append(text, '\n'), 0o600)
+	for key, value := range values {
+		saved[key] = cmp.Or(saved[key], value) // an empty value would select the default
+	}
+	return node.WriteSavedSettings(saved)
 }

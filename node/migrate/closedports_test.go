@@ -92,6 +92,18 @@ func TestAdoptedDefaultsAreNotPinned(t *testing.T) {
 	node = oldNode(t)
 	storeSettings(t, node, profile.Values{"api": {Text: config.OpenAPI, Profile: profile.Defaults}})
 	expectSavedAfterMigration(t, node, nil)
+	storeSettings(t, node, profile.Values{"zone": {Text: "a", Profile: "p"}}) // the leader no longer sends the defaults
+	expectSavedAfterMigration(t, node, nil)
+}
+
+func TestMemberThatJoinsAgainGetsItsPins(t *testing.T) {
+	node := oldNode(t)
+	if err := MarkNewMember(node); err != nil {
+		t.Fatal(err)
+	}
+	expectSavedAfterMigration(t, node, map[string]string{
+		"container_ipv6": "false", "port_forwarding": "relay", "docker_user_rules": "false",
+	})
 }
 
 func TestRemovedPinDoesNotReturn(t *testing.T) {
@@ -104,8 +116,9 @@ func TestRemovedPinDoesNotReturn(t *testing.T) {
 }
 
 func TestNewNodesGetNoPins(t *testing.T) {
-	joined := oldNode(t)
-	if err := MarkNewMember(joined); err != nil {
+	joined := config.Config{Dir: t.TempDir()}
+	err := errors.Join(os.Mkdir(joined.IdentityDir(), 0o700), MarkNewMember(joined))
+	if err := errors.Join(err, os.CopyFS(joined.IdentityDir(), os.DirFS(oldNode(t).IdentityDir()))); err != nil {
 		t.Fatal(err)
 	}
 	expectSavedAfterMigration(t, joined, nil)

@@ -61,5 +61,5 @@ func AllowVoting(cfg config.Config) error {
 	} else {
 		saved["role"] = registry.RoleVoter
 	}
-	return saved.writeFile(cfg)
+	return cfg.WriteSavedSettings(saved)
 }

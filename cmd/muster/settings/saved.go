@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/net/http/httpproxy"
 
-	"muster/isolate/lib/durable"
 	"muster/node/config"
 )
 
@@ -23,20 +22,11 @@ type Saved map[string]string
 
 // readSaved returns the node's saved settings. A user who may not read the node's identity gets none.
 func readSaved(cfg config.Config) (Saved, error) {
-	text, err := os.ReadFile(cfg.SavedSettingsFile())
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+	saved, err := cfg.ReadSavedSettings()
+	if errors.Is(err, fs.ErrPermission) {
 		return Saved{}, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("failed to read the saved settings: %w", err)
-	}
-	var saved Saved
-	if err := json.Unmarshal(text, &saved); err != nil {
-		return nil, fmt.Errorf("%s: %w: correct or delete the file", cfg.SavedSettingsFile(), err)
-	} else if saved == nil { // the file contains null
-		saved = Saved{}
-	}
-	return saved, nil
+	return saved, err
 }
 
 // ToSave returns the node's saved settings, updated with the flags of c.
@@ -148,16 +138,8 @@ func (s Saved) Write(cfg config.Config) error {
 	if len(s) == 0 {
 		return nil
 	}
-	if err := s.writeFile(cfg); err != nil {
+	if err := cfg.WriteSavedSettings(s); err != nil {
 		return fmt.Errorf("the node is a member, but saving its settings failed: %w; put them in %s", err, cfg.File)
 	}
 	return nil
-}
-
-func (s Saved) writeFile(cfg config.Config) error {
-	text, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return durable.WriteWithCopy(cfg.SavedSettingsFile(), append(text, '\n'), 0o600)
 }
