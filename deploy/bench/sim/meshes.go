@@ -167,7 +167,7 @@ func enlist(f *identity.InitResult, dir, name string) error {
 	if err != nil {
 		return err
 	}
-	return identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate, Secret: f.Secret})
+	return identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate})
 }
 
 // lead announces the first node as the leader, with up to three voters.

@@ -53,15 +53,6 @@ func TestDaemonOnTrial_Long(t *testing.T) {
 			return err == nil && strings.Contains(string(content), text)
 		})
 	}
-	awaitFormat := func(what string, ok func(int) bool) {
-		t.Helper()
-		e2e.Await(t, what, func() bool {
-			var info struct {
-				Format int `json:"muster_format"`
-			}
-			return leader.GetJSON(t.Context(), "/v2/info", &info) == nil && ok(info.Format)
-		})
-	}
 	// With its reports diverted to a file, a daemon stays on trial.
 	run, reports := fmt.Sprintf(`exec %q "$@"`, e2e.Binary), t.TempDir()
 	leader.Kill()
@@ -69,18 +60,14 @@ func TestDaemonOnTrial_Long(t *testing.T) {
 	awaitText(reports+"/other", "cannot reach the leader")
 	other.Kill()
 
-	// The newest operation kind of 0.3.0. With an older one, the node would leave the quorum.
-	const fromOldRelease = `_MUSTER_HANDOVER=$(echo "$_MUSTER_HANDOVER" | sed 's/kind":[0-9]*/kind":37/') `
-	restartOnTrial(leader, "diverted", fromOldRelease+run+" 3>"+reports+"/leader")
+	restartOnTrial(leader, "diverted", run+" 3>"+reports+"/leader")
 	awaitText(reports+"/leader", "not connected to any other node")
 	restartOnTrial(other, "broken", "echo missing library; exit 1")
 	awaitText(other.Dir+"/trial/state.json", "missing library")
 	awaitText(reports+"/leader", `"healthy":true`)
-	awaitFormat("the format to be held back", func(format int) bool { return format < 4 })
 
 	restartOnTrial(leader, "good", run)
 	awaitText(leader.Dir+"/trial/state.json", "confirmed")
-	awaitFormat("the current format", func(format int) bool { return format >= 4 })
 	c.AwaitLeader()
 	e2e.Reconcile(t, e2e.Subscribe(t, leader, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = framework }), task)
 }

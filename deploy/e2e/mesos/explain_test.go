@@ -68,7 +68,7 @@ func TestConstraintsAndExplanations(t *testing.T) {
 	if again := offersOf(until(stream, "OFFERS")); len(again) != 1 || again[0]["hostname"] != other.IP {
 		t.Fatalf("offered %v", again)
 	}
-	if text := explain("--agent", wanted.IP); !strings.Contains(text, "not_requested") || !strings.Contains(text, "It requested anything on agent") {
+	if text := explain("--node", wanted.IP); !strings.Contains(text, "not_requested") || !strings.Contains(text, "It requested anything on agent") {
 		t.Errorf("explanation after REQUEST does not show the request: %s", text)
 	}
 	call(http.StatusAccepted, "", `"type":"TEARDOWN"`)

@@ -69,7 +69,11 @@ func (c *cluster) expectSnapshotToRestore(file string, flags ...string) {
 	}
 	if c.hasService("/shop/vault") { // a global service, which prints the secrets
 		for lost := range object(c.reportedView("agents")) { // because of the quota, offers wait for them
-			c.retry("node", "gone", lost)
+			e2e.Await(c.t, lost+" to be gone", func() bool {
+				_, err := c.CLI(c.t.Context(), "node", "gone", lost)
+				// The restart may have interrupted the response to an earlier attempt that succeeded.
+				return err == nil || strings.Contains(err.Error(), "has no agent")
+			})
 		}
 		var want string
 		for _, line := range list(object(c.reportedView("files"))["vault.shop on voter1"]) {

@@ -16,7 +16,7 @@ func TestFollowedLogsSurviveTheLossOfTheContactedNode(t *testing.T) {
 		"echo before; exec sleep 1000")
 	var followers []*e2e.Program
 	for _, noun := range []string{"task", "service"} {
-		p := e2e.StartCLI(t, noun, "task", "logs", "web", "--follow", "--api", contacted.API()+","+leader.API())
+		p := e2e.StartCLI(t, noun, "logs", "web", "--follow", "--api", contacted.API()+","+leader.API())
 		e2e.Await(t, noun+" logs to start", func() bool { return p.Stdout.String() == "before\n" })
 		followers = append(followers, p)
 	}

@@ -53,7 +53,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		}
 	}
 	e2e.Await(t, "the running tasks in the history", func() bool {
-		if _, err := export("-o", file, "--node", other.Name); err != nil {
+		if _, err := export("--file", file, "--node", other.Name); err != nil {
 			t.Fatal(err)
 		}
 		e2e.ParseJSON(t, e2e.CLI(t, "cluster", "simulate", "oversubscription", "--trace", file, "-o", "json"), &shape)
@@ -95,7 +95,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		_, err := export("--node", other.Name)
 		return err != nil && strings.Contains(err.Error(), "node "+other.Name+" has been unresponsive since")
 	})
-	if _, err := export("-o", file); err == nil || !strings.Contains(err.Error(), "no node has usage history") || !strings.Contains(err.Error(), "skipped: node "+other.Name) {
+	if _, err := export("--file", file); err == nil || !strings.Contains(err.Error(), "no node has usage history") || !strings.Contains(err.Error(), "skipped: node "+other.Name) {
 		t.Errorf("export from nodes without tasks: got %v, want them reported as skipped", err)
 	}
 	if _, err := export("--node", "nobody"); err == nil || !strings.Contains(err.Error(), `none is called "nobody"`) {
