@@ -3,6 +3,7 @@ package secrets
 import (
 	"bytes"
 	"errors"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -21,7 +22,7 @@ type logins struct {
 	store   *Store
 	table   *feature.Table[login]
 	endTerm func()
-	rejects func(*registry.Op) bool // may be nil
+	full    atomic.Pointer[string] // the store whose writes fail, or nil
 }
 
 func withLogins(t *testing.T, importance feature.Importance, test func(*logins)) {
@@ -29,7 +30,7 @@ func withLogins(t *testing.T, importance feature.Importance, test func(*logins))
 		log := featuretest.NewLog()
 		l := &logins{cluster: &cluster{t: t, state: log.State, terms: featuretest.Terms(log)}, endTerm: func() {}}
 		log.Before = func(op *registry.Op) error {
-			if l.rejects != nil && l.rejects(op) {
+			if store := l.full.Load(); store != nil && op.UpdatedEntries()[0].GetStore() == *store {
 				return syscall.ENOSPC
 			}
 			return nil
@@ -59,7 +60,8 @@ func (l *logins) expect(password string, inPlainText bool) {
 	l.t.Helper()
 	synctest.Wait()
 	got, err := l.table.List()
-	stored := l.state.Entry("logins", "k")
+	var stored []byte
+	l.terms.Read(func(s *registry.State) { stored = s.Entry("logins", "k") })
 	if err != nil || got["k"] != (login{"ann", password}) || bytes.Contains(stored, []byte("hunter")) != inPlainText {
 		l.t.Fatalf("read %v, %v from %q; want %q, in plain text: %v", got, err, stored, password, inPlainText)
 	}
@@ -116,11 +118,11 @@ func TestPlainRecordsSurviveFailedCommits(t *testing.T) {
 	for _, store := range []string{StoreName, "logins"} {
 		withLogins(t, feature.Essential, func(l *logins) {
 			l.putPlain("k", plainLogin)
-			l.rejects = func(op *registry.Op) bool { return op.UpdatedEntries()[0].GetStore() == store }
+			l.full.Store(&store)
 			l.lead("a")
 			l.expect("hunter2", true)
 
-			l.rejects = nil
+			l.full.Store(nil)
 			time.Sleep(time.Minute)
 			l.expect("hunter2", false)
 		})

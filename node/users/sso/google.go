@@ -17,7 +17,7 @@ const googleIssuer = "https://accounts.google.com"
 // admitsPersonalAccounts reports whether a rule for Google names neither a company's domain nor a single account.
 func (r Rule) admitsPersonalAccounts(s Settings) bool {
 	isExact := func(name string) bool { return r.Claims[name] != "" && !strings.Contains(r.Claims[name], "*") }
-	oneAccount := isExact("sub") || isExact("email") && strings.HasSuffix(r.Claims["email"], "@gmail.com")
+	oneAccount := isExact("sub") || (isExact("email") && strings.HasSuffix(r.Claims["email"], "@gmail.com"))
 	return s.Issuer == googleIssuer && !s.CI && r.Claims["hd"] == "" && !oneAccount
 }
 

@@ -2,7 +2,6 @@ package sso
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -111,12 +110,12 @@ func TestGoogleTokensAreRevokedWhileTheKeyIsLocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGoogleRig(t)
 		personal := r.admit("left", "staff")
-		r.keys.locked = errors.New("locked")
+		r.keys.locked.Store(true)
 		r.elect()
 		synctest.Wait()
 		r.wantUser(personal, "")
 
-		r.keys.locked = nil
+		r.keys.locked.Store(false)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		r.wantStored("email=*@example.com hd=* email=bob@gmail.com")

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,11 +38,11 @@ func (openPolicy) InFile(string) bool                     { return false }
 func (openPolicy) CheckFirst(context.Context, bool) error { return nil }
 
 // lockableKeys has a key unless locked is set.
-type lockableKeys struct{ locked error }
+type lockableKeys struct{ locked atomic.Bool }
 
 func (k *lockableKeys) RecordKey() (cipher.AEAD, error) {
-	if k.locked != nil {
-		return nil, k.locked
+	if k.locked.Load() {
+		return nil, errors.New("locked")
 	}
 	return featuretest.Key(1).RecordKey()
 }

@@ -248,7 +248,7 @@ func TestUserNamesAreSafeAndDistinct(t *testing.T) {
 func TestLockedKeyBlocksOnlyProvidersWithASecret(t *testing.T) {
 	r := newRig(t)
 	r.login(object{"groups": []string{"ops"}}, "")
-	r.keys.locked = errors.New("locked")
+	r.keys.locked.Store(true)
 	r.call("DELETE /sso/ci/rules/shop", nil, "")
 	r.call("DELETE /sso/corp/rules/ops", nil, "locked")
 	if review := r.call("DELETE /sso/corp", nil, ""); !bytes.Contains(review, []byte(`"formerAdmins":["corp+ann@example.com"]`)) {
