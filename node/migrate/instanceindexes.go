@@ -198,7 +198,8 @@ func (x indexAssignment) assignToOutgoing() {
 		}
 	}
 
-	free, beyond := append(free, shared...), wanted
+	free = append(free, shared...)
+	beyond := wanted
 	for _, i := range x.instances {
 		if i.hasIndex() {
 			continue

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -86,7 +85,11 @@ func (e jobEdits) addItemCounts() {
 			}
 			count := 1
 			if prefix == "run/" {
-				count = max(count, cmp.Or(r.Definition, new(jobs[r.Job].Job)).Run.Count)
+				def := jobs[r.Job].Job
+				if r.Definition != nil {
+					def = *r.Definition
+				}
+				count = max(count, def.Run.Count)
 			}
 			for _, t := range r.Tasks {
 				count = max(count, t.Number+1)
@@ -123,7 +126,8 @@ func (e jobEdits) addVersions() {
 // sameValues compares two JSON texts without their empty fields, which not all releases omit.
 func sameValues(a, b json.RawMessage) bool {
 	var x, y any
-	_, _ = json.Unmarshal(a, &x), json.Unmarshal(b, &y) // only an absent text fails, and equals null
+	_ = json.Unmarshal(a, &x) // only an absent text fails, and equals null
+	_ = json.Unmarshal(b, &y) // likewise
 	return reflect.DeepEqual(withoutEmptyFields(x), withoutEmptyFields(y))
 }
 

@@ -74,7 +74,11 @@ func TestSuccessesWaitInThePendingList(t *testing.T) {
 	run := func(job, result string, order int, day string) string {
 		return fmt.Sprintf(`{"job":%q,"count":1,"result":%q,"order":%d,"parameters":{"DAY":%q}}`, job, result, order, day)
 	}
-	const a1, a2, b1 = `{"job":"a","run":"1"}`, `{"job":"a","run":"2"}`, `{"job":"b","run":"1"}`
+	const (
+		a1 = `{"job":"a","run":"1"}`
+		a2 = `{"job":"a","run":"2"}`
+		b1 = `{"job":"b","run":"1"}`
+	)
 	for name, c := range map[string]struct {
 		entries map[string]string
 		want    string

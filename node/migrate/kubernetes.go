@@ -2,8 +2,6 @@ package migrate
 
 import (
 	"encoding/json"
-	"maps"
-	"slices"
 
 	"muster/offers/registry"
 )
@@ -14,20 +12,15 @@ import (
 // Today's definitions always have the field. The leader applies it as it does for an admin's change, without a restart.
 //
 // A cluster of 0.3.0 has no field expose, and must open no port.
-func completeKubernetesClusters(s *registry.State) (entries []*registry.Entry) {
-	const store = "kubernetes"
-	stored := s.Entries(store)
-	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		var fields map[string]json.RawMessage
-		if json.Unmarshal(stored[name], &fields) != nil || fields == nil {
-			continue
+func completeKubernetesClusters(s *registry.State) []*registry.Entry {
+	e := newEntryEdits(s, "kubernetes")
+	for name, fields := range decodeEntries[map[string]json.RawMessage](e.stored, "") {
+		if fields["baseline"] == nil {
+			e.set(name, "baseline", true)
 		}
-		completed := map[string]json.RawMessage{"baseline": []byte(`true`), "expose": []byte(`["none"]`)}
-		maps.Copy(completed, fields)
-		if len(completed) > len(fields) {
-			value, _ := json.Marshal(completed) // its parts are valid JSON
-			entries = append(entries, put(store, name, value))
+		if fields["expose"] == nil {
+			e.set(name, "expose", []string{"none"})
 		}
 	}
-	return entries
+	return e.entries()
 }

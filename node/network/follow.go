@@ -19,7 +19,6 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
-	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
@@ -270,11 +269,7 @@ func (f *Follower) follow(ctx context.Context, leader link.Leadership, failover 
 		return f.applyUpdates(ctx, updates, mayDelayCatchUp)
 	})
 
-	err := g.Wait()
-	if errors.Is(err, host.ErrNoProtocol) {
-		return errors.New("the leader runs a release without the cluster network; upgrade the voters")
-	}
-	return err
+	return g.Wait()
 }
 
 func (f *Follower) awaitNewLeader(ctx context.Context, leader link.Leadership) error {

@@ -83,7 +83,8 @@ func markOldReleases(
 	for peer, reason := range old {
 		i := slices.IndexFunc(nodes, func(n NodeView) bool { return n.Peer == peer })
 		if i < 0 {
-			i, nodes = len(nodes), append(nodes, NodeView{Peer: peer, Role: cmp.Or(roles[peer], "member")})
+			i = len(nodes)
+			nodes = append(nodes, NodeView{Peer: peer, Role: cmp.Or(roles[peer], "member")})
 		}
 		if n := &nodes[i]; !n.Alive {
 			n.TooOld = true

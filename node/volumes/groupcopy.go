@@ -17,7 +17,7 @@ import (
 // changes nothing.
 func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result, err error) {
 	if c.Arrangement != nil && c.Arrangement.Action == wire.ListShelved {
-		result.Shelved, err = s.listCopies(ctx, c.Arrangement.Installed)
+		result.Shelved, err = s.listCopies(ctx)
 		return result, err
 	}
 	if len(c.Volumes) != 1 || c.Volumes[0].Role != "" || c.Arrangement == nil {
@@ -64,12 +64,11 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 // maxListedCopies keeps a list within the size of a frame.
 const maxListedCopies = 500
 
-// listCopies describes the shelved copies, after the installed ones if those are requested.
-func (s *Server) listCopies(ctx context.Context, installed bool) (listed []wire.ShelvedCopy, err error) {
-	if installed {
-		if listed, err = s.listInstalled(ctx); err != nil {
-			return nil, err
-		}
+// listCopies describes the installed copies, and then the shelved ones.
+func (s *Server) listCopies(ctx context.Context) ([]wire.ShelvedCopy, error) {
+	listed, err := s.listInstalled(ctx)
+	if err != nil {
+		return nil, err
 	}
 	shelved, err := s.listShelved("")
 	listed = append(listed, shelved...)

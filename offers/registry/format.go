@@ -30,7 +30,7 @@ func (x *Op) FinishesUpgrade() bool { return x.Kind() == finishKind }
 
 // UpgradeFinished reports whether the cluster may use the features of this release, because it can no longer be rolled
 // back. That is true from the start for a cluster that this release has created.
-func (s *State) UpgradeFinished() bool { return s.newest >= finishKind }
+func (s *State) UpgradeFinished() bool { return FormatOfKind(s.newest) == gate.Current }
 
 // FormatOfKind returns the format of a release whose newest operation kind is kind, or 0 if it is older than
 // gate.Previous.

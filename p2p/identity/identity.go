@@ -232,7 +232,8 @@ func HasMembership(dir string) bool {
 	return err == nil
 }
 
-// Expired reports whether the certificate of the node in dir has expired. Such a node may join again with the same key.
+// Expired reports whether the certificate of the node in dir has expired. Such a node may join again with the same key,
+// because a member whose list of removed members may be outdated rejects its certificate.
 func Expired(dir string, now time.Time) bool {
 	id, err := Load(dir)
 	return err == nil && now.After(id.credential.Load().NotAfter)

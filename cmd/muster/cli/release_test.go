@@ -82,7 +82,11 @@ func sendToAll(t *testing.T, methods string, nodes ...*releaseNode) error {
 }
 
 func TestReleaseIsCheckedOnceAndBeforeAnyChange(t *testing.T) {
-	const old, previous, current = gate.Previous - 1, gate.Previous, gate.Current
+	const (
+		old      = gate.Previous - 1
+		previous = gate.Previous
+		current  = gate.Current
+	)
 	for _, test := range []struct {
 		name                 string
 		self, leader, worker gate.Format

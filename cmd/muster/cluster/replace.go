@@ -82,7 +82,7 @@ func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 		}
 	}
 	for _, v := range all.Volumes {
-		if v.AgentID == target.ID && v.Index != nil && (v.Live || v.CopyOf == nil) {
+		if v.AgentID == target.ID && v.Index != nil && v.Live {
 			name := fmt.Sprintf("Instance %d of %s", *v.Index, v.ServiceID)
 			if v.GroupVolume != "" {
 				name = "The volume " + v.GroupVolume

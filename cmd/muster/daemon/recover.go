@@ -107,7 +107,7 @@ func confirmGone(c *cobra.Command, cluster string, verdict error) error {
 		return verdict
 	}
 	return cli.ConfirmByTyping(c, verdict.Error()+". Check that they are permanently gone.", "gone",
-		fmt.Errorf("%w. If you have checked that they are permanently gone, add --yes (formerly --gone): "+
+		fmt.Errorf("%w. If you have checked that they are permanently gone, add --yes: "+
 			"muster cluster recover%s --confirm %s --yes", verdict, settings.NodeSelectionFlags(c), cluster))
 }
 

@@ -210,10 +210,7 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 		}
 		host = agent.Hostname
 	}
-	all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return v.Index == nil || v.Host != host })
-	if slices.ContainsFunc(all, func(v marathon.VolumeSet) bool { return v.Live }) {
-		all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return !v.Live })
-	}
+	all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return v.Index == nil || v.Host != host || !v.Live })
 	if len(all) != 1 {
 		return fmt.Errorf("--node %s: %s has %s there: find the --index with `muster service volumes %[2]s`",
 			node, definition.Path(service, "/"), output.Count(len(all), "instance"))

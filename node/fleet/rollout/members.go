@@ -14,6 +14,7 @@ import (
 	"muster/node/peers"
 	"muster/node/replacement"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -60,7 +61,7 @@ type Facts struct {
 }
 
 // UpgradeFinished is registry.State.UpgradeFinished.
-func (f Facts) UpgradeFinished() bool { return f.Operations > registry.PreviousKind() }
+func (f Facts) UpgradeFinished() bool { return registry.FormatOfKind(f.Operations) == gate.Current }
 
 // Select returns the members that s matches. An unknown name or an empty result is an error.
 func (f Facts) Select(s selector.Selector) (selected []Member, err error) {

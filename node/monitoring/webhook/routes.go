@@ -55,7 +55,6 @@ func (h Hook) delay() time.Duration {
 }
 
 // id changes with the URL and severity, so that the webhook then receives all current problems.
-// Without a salt, all releases agree on it.
 func (h Hook) id() string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.Salt+h.URL, h.Severity)))
 }

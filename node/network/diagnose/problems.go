@@ -65,7 +65,7 @@ func (s *Status) findProblems() []Problem {
 	for _, text := range s.Map.Omitted {
 		if strings.HasPrefix(text, EgressNotEnforced) {
 			found = append(found, Problem{"egress", Failed, text,
-				"upgrade that node, or turn on its cluster_network and restart the task"})
+				"turn on that node's cluster_network and restart the task"})
 			continue
 		}
 		found = append(found, Problem{

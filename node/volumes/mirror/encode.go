@@ -83,7 +83,7 @@ func (e *encoder) writeData(offset int64, data []byte) (err error) {
 	return e.out.write(packedFrame, e.packed)
 }
 
-// Limits for a packedFrame, in bytes. Earlier targets reject a source that raises them.
+// Limits for a packedFrame, in bytes. A target rejects a source that exceeds them.
 const (
 	maxUnpacked = binary.MaxVarintLen64 + maxRunBlocks*blockSize
 	packWindow  = 256 << 10

@@ -32,7 +32,7 @@ type Arrangement struct {
 	Action string `json:"action"`
 	Used   bool   `json:"used,omitempty"` // for Adopt: the volume must already exist
 
-	// Installed adds the installed copies to a ListShelved.
+	// Installed is set in every ListShelved, because a node of 0.7.0 otherwise omits its installed copies.
 	Installed bool `json:"installed,omitempty"`
 }
 

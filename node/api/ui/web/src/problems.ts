@@ -35,7 +35,7 @@ export interface Health {
 }
 
 export function useHealth(viewCluster: boolean, every: number): Health {
-  const cluster = usePoll<Overview>(viewCluster ? "muster/v1/browse/overview?trouble=false" : null, every);
+  const cluster = usePoll<Overview>(viewCluster ? "muster/v1/browse/overview" : null, every);
   const list: Health["list"] = usePoll("muster/v1/problems?limit=5", every);
   const grouped = (s: Severity) => (list.value?.counts[s] ?? 0) - (list.value?.secondary?.[s] ?? 0);
   return { cluster, list, count: grouped("critical") + grouped("warning"), noticeCount: grouped("info") };

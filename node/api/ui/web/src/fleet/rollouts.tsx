@@ -35,7 +35,6 @@ const nodeTones: Record<string, string> = {
   retrying: "warn",
   restarting: "info",
   preparing: "info",
-  unsupported: "warn",
   offline: "warn",
   waiting: "",
   skipped: "",
