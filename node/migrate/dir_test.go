@@ -123,9 +123,10 @@ func TestAddressIsPinnedOnlyIfTheMachineUsesMuster(t *testing.T) {
 func TestDaemonStartsOnReadOnlyDiskAndConvertsLater(t *testing.T) {
 	node := config.Config{Dir: t.TempDir()}
 	isolatetest.SmallDisk(t, node.Dir, "size=1m")
-	if err := errors.Join(os.CopyFS(node.Dir, os.DirFS(oldNode(t).Dir)), MarkNewMember(node)); err != nil {
+	if err := os.CopyFS(node.Dir, os.DirFS(oldNode(t).Dir)); err != nil {
 		t.Fatal(err)
 	}
+	writeFile(t, pinnedFile(node), nil)
 	writeFile(t, volumesFile(node), []byte(guardedVolumes))
 	writeFile(t, filepath.Join(node.Dir, "volume-secrets", "container", "0"), nil)
 	migrate := func(mountFlags uintptr, wantFailures int) {
