@@ -73,6 +73,51 @@ func TestDefaultsThatWouldOpenPortsArePinned(t *testing.T) {
 	expectSavedAfterMigration(t, secured, closed)
 }
 
+// nodeOfFixture returns a node that has only the key and the certificates of one in testdata/releases.
+func nodeOfFixture(t *testing.T, release, name string) config.Config {
+	node := config.Config{Dir: t.TempDir()}
+	for _, file := range []string{"node.key", "membership.json"} {
+		content := readFromFixture("testdata/releases/"+release+".tar.zst", name+"/identity/"+file)
+		writeFile(t, filepath.Join(node.IdentityDir(), file), content)
+	}
+	return node
+}
+
+func TestPinsFollowTheCertificatesOfASecuredCluster(t *testing.T) {
+	for _, c := range []struct {
+		release, node string
+		want          map[string]string
+	}{
+		{"0.5.0", "voter1", map[string]string{
+			"api": config.LocalAPI, "docker_user_rules": "false", "container_ipv6": "false", "port_forwarding": "relay",
+		}},
+		{"0.6.0", "voter1", map[string]string{"api": config.LocalAPI, "docker_user_rules": "false"}},
+		{"0.6.0", "worker.example", map[string]string{"docker_user_rules": "false"}},
+		{"0.7.0", "voter1", nil},
+	} {
+		t.Run(c.release+"/"+c.node, func(t *testing.T) {
+			expectSavedAfterMigration(t, nodeOfFixture(t, c.release, c.node), c.want)
+		})
+	}
+}
+
+func TestNodeDoesNotStartWithoutItsPins(t *testing.T) {
+	node := oldNode(t)
+	if err := os.Mkdir(node.SavedSettingsFile(), 0o700); err != nil { // fails reads and writes, also for root
+		t.Fatal(err)
+	}
+	if err := Dir(node.Dir, discard); err == nil {
+		t.Error("the migration succeeded, although it could not save the pins")
+	}
+
+	if err := os.Remove(node.SavedSettingsFile()); err != nil {
+		t.Fatal(err)
+	}
+	expectSavedAfterMigration(t, node, map[string]string{
+		"container_ipv6": "false", "port_forwarding": "relay", "docker_user_rules": "false",
+	})
+}
+
 func TestPinsKeepSavedFlags(t *testing.T) {
 	node := oldNode(t)
 	writeFile(t, node.SavedSettingsFile(), []byte(`{"zone": "a", "port_forwarding": "kernel", "container_ipv6": ""}`))

@@ -63,6 +63,7 @@ func TestStoredInstancesGetIndexes(t *testing.T) {
 		"the last used volume is next":   {1, []string{withVolume + dormant, withVolume + dormant}, "1 0"},
 		"a replacement shares the index": {2, []string{outdated, outdated, "", ""}, "0 1 0 1"},
 		"a free index is not shared":     {2, []string{outdated, outdated, ""}, "1 0 0"},
+		"a volume's index is not shared": {1, []string{withVolume, outdated}, "0 1"},
 		"a surplus is beyond the count":  {1, []string{"", killed, killed, `"failing":true,`}, "0 1 2 0"},
 		"wiped volumes have no index":    {1, []string{withVolume + dormant + `"wipe":true,`, withVolume}, "-1 0"},
 	} {

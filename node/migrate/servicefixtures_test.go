@@ -2,7 +2,9 @@ package migrate
 
 import (
 	"archive/tar"
+	"bytes"
 	"encoding/json"
+	"io"
 	"maps"
 	"os"
 	"path"
@@ -28,16 +30,21 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// snapshotOfFixture returns the replicated state of an archive in testdata/releases.
-func snapshotOfFixture(file string) *registry.State {
+// readFromFixture returns the content of a member of an archive in testdata/releases.
+func readFromFixture(file, member string) []byte {
 	f := must(os.Open(file))
 	defer f.Close()
 	decompressed := must(zstd.NewReader(f))
 	defer decompressed.Close()
 	archive := tar.NewReader(decompressed)
-	for path.Clean(must(archive.Next()).Name) != "shared/snapshot" {
+	for path.Clean(must(archive.Next()).Name) != member {
 	}
-	return must(consensus.Load(archive))
+	return must(io.ReadAll(archive))
+}
+
+// snapshotOfFixture returns the replicated state of an archive in testdata/releases.
+func snapshotOfFixture(file string) *registry.State {
+	return must(consensus.Load(bytes.NewReader(readFromFixture(file, "shared/snapshot"))))
 }
 
 // statesWithServices returns the stored states by file name. Those in testdata/services are named after their commits,

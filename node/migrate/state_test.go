@@ -55,6 +55,15 @@ func TestMigratedStateNeedsThePreviousReleaseButCanBeRolledBack(t *testing.T) {
 	}
 }
 
+func TestNoStepRunsAfterTheUpgradeIsFinished(t *testing.T) {
+	s := stateWith(t, put("upgrade", "plan", []byte("x")), put("kubernetes", "k", []byte(`{"name":"k"}`)))
+	applyAll(t, s, registry.RaiseFormatOp(gate.Current))
+	reject := func(op *registry.Op) error { return errors.New("the migration proposes " + op.String()) }
+	if err := State(s, reject, discard); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestUpgradePlanGetsOneKey(t *testing.T) {
 	s := stateWith(t, put("upgrade", "plan", []byte("current")), put("upgrade", "hidden-plan", []byte("replaced")))
 	migrateState(t, s)

@@ -3,11 +3,13 @@ package migrate
 import (
 	"encoding/json"
 	"maps"
+	"strconv"
 	"testing"
 
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func deployerEntry(name, group string) *registry.Entry {
@@ -82,5 +84,18 @@ func TestVariablesStoredOutsideOfAGroupStayOutOfItInALaterCluster(t *testing.T) 
 	expectVariableOwners(t, s, nil)
 	if VariablesStayWithUsers(s) {
 		t.Error("variables stay with their users, although 0.7.0 stores them by group here")
+	}
+}
+
+func TestVariablesStayWithUsersWhileThePreviousReleaseWouldLookThere(t *testing.T) {
+	for edition, want := range map[int]bool{0: true, edition050: true, edition060: false, edition070: false} {
+		s := stateWith(t, put("version", "edition", []byte(strconv.Itoa(edition))))
+		if got := VariablesStayWithUsers(s); got != want {
+			t.Errorf("edition %d: got %t, want %t", edition, got, want)
+		}
+		applyAll(t, s, registry.RaiseFormatOp(gate.Current))
+		if VariablesStayWithUsers(s) {
+			t.Errorf("edition %d: variables stay with their users after the upgrade", edition)
+		}
 	}
 }
