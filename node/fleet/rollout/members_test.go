@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 	"muster/node/peers"
+	"muster/offers/registry"
 	"muster/p2p/directory"
 )
 
@@ -24,6 +26,27 @@ func TestVoterCountsOnlyIfCaughtUpAndWithoutFault(t *testing.T) {
 		}
 		if m := describeMember(selector.Node{Peer: v.ID}, d, quorum, now); m.InSync != (i < 2) || m.Role < waves.Voter {
 			t.Errorf("got %+v", m)
+		}
+	}
+}
+
+func TestMemberIsOutdatedIfKnownToRunThePreviousRelease(t *testing.T) {
+	previous, current := strconv.Itoa(registry.PreviousKind()), strconv.Itoa(registry.NewestKind())
+	for name, c := range map[string]struct {
+		labels            map[string]string
+		outdated, onTrial bool
+	}{
+		"previous": {labels: map[string]string{peers.KindsLabel: previous}, outdated: true},
+		"current":  {labels: map[string]string{peers.KindsLabel: current}},
+		"unknown":  {},
+		"trial of a binary": {
+			labels: map[string]string{peers.KindsLabel: previous, ConsentLabel: OnTrial}, onTrial: true,
+		},
+	} {
+		d := directory.Node{Record: directory.Record{Labels: c.labels}}
+		m := describeMember(selector.Node{Peer: "a"}, d, consensus.Status{}, time.Time{})
+		if m.Outdated != c.outdated || m.OnTrial != c.onTrial {
+			t.Errorf("%s: got %+v", name, m)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/node/fleet/release"
+	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
 	"muster/offers/registry"
@@ -141,5 +142,18 @@ func TestUpgradeIsNotFinishedWithAnOfflineVoterOfThePreviousRelease(t *testing.T
 	simulate(t, "v1", func(f *fakeFleet) {
 		f.change(func() { f.node("v1").Alive = false })
 		f.request(http.MethodPost, "/finish", nil, "v1 runs "+oldVersion)
+	})
+}
+
+// A daemon on trial does not count as outdated, but may still return to the previous release.
+func TestUpgradeIsNotFinishedWhileANodeIsOnTrial(t *testing.T) {
+	simulate(t, "a v1", func(f *fakeFleet) {
+		f.upgradeAll("a, v1")
+		f.change(func() { f.node("a").status.Phase = trial.Pending })
+		f.request(http.MethodPost, "/finish", nil, "a is restarting")
+		f.change(func() { f.node("a").status.Phase = trial.Confirmed })
+		if plan := f.finish(""); !plan.RaisesFormat {
+			t.Errorf("after the trial: got %+v", plan)
+		}
 	})
 }
