@@ -3,6 +3,8 @@ package tenancy
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -116,6 +118,40 @@ func TestNamespacesGetNoLabelsIfTheAPIServerHasADefault(t *testing.T) {
 		l.putNamespace("apps", "", "")
 		l.expect("apps=", false, 0)
 	})
+}
+
+// versionedNamespace is an API server with one namespace. It rejects a patch that names another version of it.
+type versionedNamespace struct {
+	version string
+	patched bool
+}
+
+func (s *versionedNamespace) RoundTrip(r *http.Request) (*http.Response, error) {
+	var patch existingObject
+	if err := json.NewDecoder(r.Body).Decode(&patch); err != nil {
+		return nil, err
+	}
+	response := &http.Response{StatusCode: http.StatusConflict, Body: io.NopCloser(strings.NewReader("{}"))}
+	if version := patch.Metadata.ResourceVersion; version == "" || version == s.version {
+		s.patched = true
+		response.StatusCode = http.StatusOK
+	}
+	return response, nil
+}
+
+func TestLevelDoesNotOverwriteAConcurrentChange(t *testing.T) {
+	p := planner{cluster: spec.Cluster{Baseline: true}, existing: map[key]metadata{
+		{namespaces, "", "apps"}:                 {ResourceVersion: "1"},
+		{admissionBindings, "", unlabeledPolicy}: {},
+	}}
+	for version, want := range map[string]bool{"1": true, "2": false} {
+		s := &versionedNamespace{version: version}
+		c := New(Config{Cluster: func() spec.Cluster { return p.cluster }, API: kubeapi.Client{Transport: s}})
+		complete, err := c.syncLevels(t.Context(), p)
+		if err != nil || complete || s.patched != want {
+			t.Errorf("at version %s: got complete = %t, %v and patched = %t", version, complete, err, s.patched)
+		}
+	}
 }
 
 func TestWorkloadsThatExceedTheBaseline(t *testing.T) {
