@@ -19,6 +19,8 @@ func TestImageOfTenantGetsNoOutsideAccessUnderPublicName(t *testing.T) {
 	plain, privileged := define("grafana/loki:3", false), define("grafana/loki:3", true)
 	withSecret := *privileged
 	withSecret.Secrets = map[string]definition.Secret{"key": {Source: "/bank/key"}}
+	withWildcard := *plain
+	withWildcard.Expose = []definition.Expose{{Host: "*.example.com"}}
 	for name, c := range map[string]struct {
 		path            string
 		previous, next  *definition.App
@@ -29,6 +31,7 @@ func TestImageOfTenantGetsNoOutsideAccessUnderPublicName(t *testing.T) {
 		"gains access":   {"/infra/x", plain, privileged, false, true},
 		"had the access": {"/infra/x", privileged, privileged, true, false},
 		"gains more":     {"/infra/x", privileged, &withSecret, false, true},
+		"gains a name":   {"/infra/x", plain, &withWildcard, false, true},
 		"loses some":     {"/infra/x", &withSecret, privileged, true, false},
 		"no more access": {"/infra/x", nil, plain, true, false},
 		"in the group":   {"/grafana/x", nil, privileged, false, false},

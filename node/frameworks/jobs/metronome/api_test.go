@@ -24,12 +24,16 @@ type fixture struct {
 	api       http.Handler
 	grant     acl.Grant
 	tenants   tenant.Directory
+	pushed    string // the name of the only pushed image
 	onlyUser  string // if set, callers may run tasks only as this user
 }
 
 func newFixture(t *testing.T, entries map[string][]byte) *fixture {
 	f := &fixture{t: t}
-	s, err := jobs.New([32]byte{}, entries, placementtest.Policy(&placementtest.Cluster{Tenants: func() tenant.Directory { return f.tenants }}))
+	s, err := jobs.New([32]byte{}, entries, placementtest.Policy(&placementtest.Cluster{
+		Tenants:  func() tenant.Directory { return f.tenants },
+		IsPushed: func(image string) bool { return image == f.pushed },
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}
