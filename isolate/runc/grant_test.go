@@ -70,6 +70,18 @@ func TestDockerParametersChangeOnlyTheirCapabilities(t *testing.T) {
 	}
 }
 
+func TestCapAddCannotExceedWhatTheNodeAllows(t *testing.T) {
+	b := newBench(t)
+	for capability, want := range map[mesos.CapabilityInfo_Capability]string{
+		mesos.CapabilityInfo_NET_RAW:   "cap-add: NET_RAW are not allowed on this node with host networking",
+		mesos.CapabilityInfo_SYS_ADMIN: "cap-add: SYS_ADMIN are not allowed on this node;",
+	} {
+		spec := b.shell("")
+		spec.Capabilities.Add = caps(capability).Capabilities
+		b.expectRejected(spec, want)
+	}
+}
+
 func TestPrivilegedContainerLosesDroppedCapabilities(t *testing.T) {
 	b := newBench(t)
 	for user, want := range map[string]uint64{"root": 1, "nobody": 0} {
