@@ -19,6 +19,7 @@ type stateStep struct {
 // stateSteps run in order, and each sees the result of the earlier ones. Each is committed atomically.
 var stateSteps = []stateStep{
 	{"upgrade plan", moveUpgradePlan},
+	{"unfinished upgrade", reopenUpgradePlan},
 	{"job records", completeJobRecords},
 	{"job chains", listPendingSuccesses},
 	{"variable owners", recordVariableOwners},

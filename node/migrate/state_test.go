@@ -3,6 +3,7 @@ package migrate
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"testing"
 
@@ -69,6 +70,17 @@ func TestUpgradePlanGetsOneKey(t *testing.T) {
 	migrateState(t, s)
 	if got := s.Entries("upgrade"); len(got) != 1 || string(got["hidden-plan"]) != "current" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestPreviousReleaseCannotFinishTheUpgradeToThisOne(t *testing.T) {
+	const form = `{"finished":%t,"tarballs":[{"operations":%d}]}`
+	for kind, finished := range map[int]bool{registry.PreviousKind(): true, registry.NewestKind(): false} {
+		s := stateWith(t, put("upgrade", "plan", fmt.Appendf(nil, form, true, kind)))
+		migrateState(t, s)
+		if got, want := s.Entry("upgrade", "hidden-plan"), fmt.Sprintf(form, finished, kind); string(got) != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"muster/node/client"
 	"muster/node/fleet/release"
 	"muster/node/problems"
+	"muster/offers/registry/gate"
 )
 
 // shownNames limits the nodes in one line of a preview.
@@ -32,6 +33,10 @@ func finish(c *cobra.Command, nodes *client.Client, _ []string) error {
 	var plan release.FinishPlan
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, release.FinishPath+"?dryRun=true", nil, &plan); err != nil {
 		return err
+	}
+	if plan.Release == gate.PreviousRelease { // that leader would finish the upgrade to its own release
+		return fmt.Errorf("the leader still runs %s: upgrade all nodes to %s first, with `muster upgrade FILE` or by hand",
+			plan.Release, gate.CurrentRelease)
 	}
 	preview := describeFinish(plan)
 	if cli.IsDryRun(c) || !plan.Changes {

@@ -22,6 +22,10 @@ func (f *Feature) serveFinish(r *http.Request, _ struct{}) (any, error) {
 		}
 		result = describeFinish(tx.Facts())
 		if p, ok := before.Progress.(*progress); ok && !p.plan.isRollback() && !p.plan.Finished {
+			if p.plan.supports(registry.NewestKind() + 1) {
+				return feature.Errorf(http.StatusConflict, "the leader does not run %s yet: upgrade all nodes first, "+
+					"or run `muster rollout rollback upgrade`", p.plan.Version())
+			}
 			result.Changes = true
 			p.plan.Finished = true
 			f.storePlan(tx, p.plan)

@@ -157,3 +157,17 @@ func TestUpgradeIsNotFinishedWhileANodeIsOnTrial(t *testing.T) {
 		}
 	})
 }
+
+func TestLeaderDoesNotFinishTheUpgradeToALaterRelease(t *testing.T) {
+	simulate(t, "a v1", func(f *fakeFleet) {
+		later := validRequest()
+		later.Tarballs[0].Operations++
+		f.request(http.MethodPut, "", later, "")
+		f.expect(waves.Complete, "a, v1")
+		f.change(func() { f.facts.Operations = registry.NewestKind() })
+		f.request(http.MethodPost, "/finish", nil, "the leader does not run")
+		if f.status().Finished {
+			t.Error("the plan is finished")
+		}
+	})
+}
