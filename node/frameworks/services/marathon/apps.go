@@ -12,6 +12,8 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/services"
+	"muster/offers/extension/composelabel"
+	"muster/offers/registry/gate"
 )
 
 // apps serves /v2/apps.
@@ -309,9 +311,25 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 		if err := rejectImplicitWipe(s, u); err != nil {
 			return u, cmp.Or(a.confineUpdate(r, s, u), err) // err may name a service of another group
 		}
+		if err := rejectOldComposeCLI(s, u); err != nil {
+			return u, cmp.Or(a.confineUpdate(r, s, u), err)
+		}
 		u.Pull = flag(r, "pull", false)
 		return u, nil
 	})
+}
+
+// rejectOldComposeCLI rejects the definitions with which an old `compose up` would recreate the containers of a current
+// project, and delete their files. Its requests do not name its release, but its definitions lack the edition.
+func rejectOldComposeCLI(s *services.Scheduler, u services.Update) error {
+	isCurrent := func(a *definition.App) bool { return a.Labels[composelabel.Edition] == composelabel.CurrentEdition }
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		old, next := s.App(id), u.Services[id]
+		if old != nil && next != nil && next.Labels[composelabel.Project] != "" && isCurrent(old) && !isCurrent(next) {
+			return invalid("/labels", "a newer CLI has deployed %s: replace this CLI with that of %s", id, gate.CurrentRelease)
+		}
+	}
+	return nil
 }
 
 // rejectImplicitWipe rejects an update that would delete a service with persistent volumes. This protects users of
