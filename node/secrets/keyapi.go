@@ -40,7 +40,14 @@ func (s *Store) serveExport(r *http.Request) (any, error) {
 }
 
 func (s *Store) serveImport(r *http.Request, k catalog.Key) (any, error) {
-	return struct{}{}, s.ImportKey(r.Context(), k.Key)
+	if err := s.ImportKey(r.Context(), k.Key); err != nil {
+		return nil, err
+	}
+	// This does not wait for the next attempt of encryptPlainRecords, because the user may save a snapshot now.
+	if err := s.cfg.Terms.Current().EncryptExisting(r.Context()); err != nil {
+		return nil, fmt.Errorf("the key is imported, but stored passwords are not encrypted yet: %w", err)
+	}
+	return struct{}{}, nil
 }
 
 func (s *Store) serveRotate(r *http.Request, request catalog.RotateRequest) (any, error) {

@@ -3,6 +3,8 @@ package secrets
 import (
 	"bytes"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -11,6 +13,7 @@ import (
 
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
+	"muster/node/secrets/catalog"
 	"muster/offers/registry"
 )
 
@@ -112,6 +115,20 @@ func TestPlainRecordsStayUntilTheKeyIsUnlocked(t *testing.T) {
 			l.expect("hunter2", false)
 		})
 	}
+}
+
+func TestImportOfTheKeyEncryptsPlainRecordsBeforeItReturns(t *testing.T) {
+	withLogins(t, feature.Essential, func(l *logins) {
+		exported, err := l.store.ExportKey(l.t.Context())
+		l.check(err)
+		l.putPlain("k", plainLogin)
+		l.lead("restored")
+
+		request := httptest.NewRequestWithContext(l.t.Context(), http.MethodPut, "/", nil)
+		_, err = l.store.serveImport(request, catalog.Key{Key: exported})
+		l.check(err)
+		l.expect("hunter2", false)
+	})
 }
 
 func TestPlainRecordsSurviveFailedCommits(t *testing.T) {
