@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,7 +127,9 @@ func addCompletionCommand(root *cobra.Command) {
 	c.Use, c.Short = "completion bash|fish|powershell|zsh", "Print the completion script for a shell"
 	c.Long = "Prints the completion script for a shell. Add --help after the shell's name to see how to install it."
 	c.Example = "  source <(muster completion bash)"
-	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return errors.New("name a shell: bash, fish, powershell or zsh")
+	}
 	for _, shell := range c.Commands() {
 		shell.Hidden = true
 	}

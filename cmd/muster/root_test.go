@@ -153,3 +153,11 @@ func TestMixedActionsAreRejectedBeforeAnyRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestCompletionNeedsAShell(t *testing.T) {
+	c := root()
+	c.SetArgs([]string{"completion"})
+	if err := c.Execute(); err == nil {
+		t.Error("got no error")
+	}
+}
