@@ -8,8 +8,9 @@ dir=$PWD/bin/compat
 rm -rf "$dir/sources" "$dir/run"
 mkdir -p "$dir/sources" "$dir/run/bin"
 git archive "$1" | tar -x -C "$dir/sources"
-for commit in $(sed -E '/^#/d; s/ .*//' deploy/release/compat/backports.txt); do
-	git show "$commit" -- deploy/e2e deploy/testbed | patch -s -p1 -d "$dir/sources"
+sed -E '/^(#|$)/d' deploy/release/compat/backports.txt | while read -r commit paths; do
+	# shellcheck disable=SC2086
+	git show "$commit" -- $paths | patch -s -p1 -d "$dir/sources"
 done
 routes=$dir/sources/deploy/e2e/routes
 sed -E -i -f deploy/release/compat/routes.sed "$routes/routes_test.go" "$routes"/testdata/*.txt
