@@ -74,7 +74,7 @@ func TestUpgradePlanGetsOneKey(t *testing.T) {
 }
 
 func TestPreviousReleaseCannotFinishTheUpgradeToThisOne(t *testing.T) {
-	const form = `{"finished":%t,"tarballs":[{"operations":%d}]}`
+	const form = `{"plan":{"finished":%t,"tarballs":[{"operations":%d}]}}`
 	for kind, finished := range map[int]bool{registry.PreviousKind(): true, registry.NewestKind(): false} {
 		s := stateWith(t, put("upgrade", "plan", fmt.Appendf(nil, form, true, kind)))
 		migrateState(t, s)

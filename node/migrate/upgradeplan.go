@@ -26,14 +26,18 @@ func moveUpgradePlan(s *registry.State) []*registry.Entry {
 // to its own release, it marks any plan as finished.
 func reopenUpgradePlan(s *registry.State) []*registry.Entry {
 	stored := s.Entry(upgradeStore, upgradePlanKey)
-	var plan struct {
-		Finished bool
-		Tarballs []struct{ Operations int }
+	var record struct {
+		Plan struct {
+			Finished bool
+			Tarballs []struct{ Operations int }
+		}
 	}
-	if json.Unmarshal(stored, &plan) != nil || !plan.Finished || len(plan.Tarballs) == 0 ||
-		plan.Tarballs[0].Operations <= registry.PreviousKind() {
+	if json.Unmarshal(stored, &record) != nil {
 		return nil
 	}
-	reopened := editFields(func([]byte) []byte { return []byte("false") }, "finished")(stored)
-	return []*registry.Entry{put(upgradeStore, upgradePlanKey, reopened)}
+	if p := record.Plan; !p.Finished || len(p.Tarballs) == 0 || p.Tarballs[0].Operations <= registry.PreviousKind() {
+		return nil
+	}
+	reopen := editFields(func([]byte) []byte { return []byte("false") }, "finished")
+	return []*registry.Entry{put(upgradeStore, upgradePlanKey, editFields(reopen, "plan")(stored))}
 }

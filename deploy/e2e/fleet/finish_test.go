@@ -60,6 +60,23 @@ func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
 	})
 }
 
+func TestLeaderOfTheLastReleaseCannotFinishTheUpgrade(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	c := newUpgradeClusterOf(t, 4, e2e.Release(t, releases.Last))
+	c.nodes[0].Node.Muster = e2e.Binary // only the CLI
+	tarball, version := releaseOf(t, e2e.Binary)
+	c.runRollout("upgrade", tarball, "--node", c.nodes[3].Name)
+	c.expectRejected("the leader still runs", "upgrade", "finish")
+	c.nodes[1].AsRoot("upgrade", "finish") // with the last release's CLI
+
+	c.runRollout("upgrade", tarball)
+	c.awaitHealthy(version)
+	c.runRollout("rollout", "rollback", "upgrade")
+	c.awaitHealthy(releases.Last)
+}
+
 func writeLastRelease(t *testing.T, program string) string {
 	binary, err := os.ReadFile(program)
 	e2e.NoError(t, err)
