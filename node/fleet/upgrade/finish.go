@@ -62,6 +62,9 @@ func checkAllAreCurrent(facts rollout.Facts) error {
 		case m.Version == "":
 			return feature.Errorf(http.StatusConflict,
 				"the release of %s is unknown, and it is in the quorum: start it, or wait until it has been replaced", m.Name)
+		case !m.Alive && m.Outdated:
+			return feature.Errorf(http.StatusConflict,
+				"%s runs %s, and is unresponsive: start it, or remove it with `muster node rm %[1]s`", m.Name, m.Version)
 		case m.OnTrial:
 			return feature.Errorf(http.StatusConflict, "%s is restarting with a new binary or new settings: try again", m.Name)
 		case m.Outdated:

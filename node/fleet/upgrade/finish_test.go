@@ -141,7 +141,7 @@ func TestUpgradeIsNotFinishedWhileNodesRestart(t *testing.T) {
 func TestUpgradeIsNotFinishedWithAnOfflineVoterOfThePreviousRelease(t *testing.T) {
 	simulate(t, "v1", func(f *fakeFleet) {
 		f.change(func() { f.node("v1").Alive = false })
-		f.request(http.MethodPost, "/finish", nil, "v1 runs "+oldVersion)
+		f.request(http.MethodPost, "/finish", nil, "v1 runs "+oldVersion+", and is unresponsive")
 	})
 }
 
