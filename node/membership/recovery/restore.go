@@ -3,6 +3,7 @@ package recovery
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -39,10 +40,15 @@ type RestoreResult struct {
 	SecuredAgain bool `json:"secured_again,omitempty"` // the snapshot is from before the cluster was secured
 }
 
+var errLaterSnapshot = errors.New("the snapshot has data of a later release: install that release, and restore it then")
+
 // Restore is like Recover, but uses a snapshot. A node that is not in a cluster becomes a member of the snapshot's
 // cluster. Members that the node knows to have been removed since the snapshot stay removed.
 func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (RestoreResult, error) {
 	out := RestoreResult{Excluded: []string{}, Secrets: secrets.InUse(saved), Secured: saved.Secured()}
+	if saved.NewestAppliedKind() > registry.NewestKind() {
+		return out, errLaterSnapshot
+	}
 	gone, err := removedMembers(cfg)
 	if err != nil {
 		return out, err

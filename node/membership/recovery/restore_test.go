@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"testing"
@@ -194,5 +195,23 @@ func TestOlderStateStaysSecured(t *testing.T) {
 				t.Errorf("%s: secured = %v with %d join tokens, want %v", name, k.state.Secured(), len(k.state.Tokens()), secured)
 			}
 		}
+	}
+}
+
+func TestSnapshotOfALaterReleaseIsRejected(t *testing.T) {
+	cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.WithDefaults()
+	if err != nil {
+		t.Fatal(err)
+	}
+	encoded, err := proto.Marshal(&registry.Snapshot{NewestKind: new(int32(registry.NewestKind() + 1))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	saved, err := registry.Decode(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Restore(t.Context(), cfg, saved); !errors.Is(err, errLaterSnapshot) {
+		t.Errorf("got %v", err)
 	}
 }
