@@ -24,10 +24,7 @@ import (
 func (u *update) localDocker() *localdata.Docker {
 	if u.docker == nil {
 		d, err := localdata.InspectDocker(u.cmd.Context(), u.input.Project.Name)
-		if u.docker, u.dockerErr = &d, err; err != nil {
-			warnf(u.cmd, "cannot check whether the project has volumes or containers in Docker, so no Docker volume "+
-				"is imported: %v", err)
-		}
+		u.docker, u.dockerErr = &d, err
 	}
 	return u.docker
 }
@@ -36,11 +33,19 @@ func (u *update) isInDocker(source storage.Source) bool {
 	return !u.separateVolumes && u.localDocker().FindVolume(source) != ""
 }
 
-// checkDockerResponded fails if a volume would start empty only because Docker hangs. No later command would import it.
-func (u *update) checkDockerResponded() error {
-	if errors.Is(u.dockerErr, localdata.ErrUnresponsive) {
-		return errors.New("cannot check whether the new volumes have data in Docker: restart Docker, " +
-			"or use --separate-volumes to start empty")
+// checkNewVolumes fails if a volume would start empty although it may have data elsewhere. No later command would
+// import that. So far, only new volumes have caused a query to Docker.
+func (u *update) checkNewVolumes() error {
+	if u.separateVolumes {
+		return nil
+	}
+	if u.dockerErr != nil {
+		return fmt.Errorf("cannot check whether the new volumes have data in Docker: %w\nStart Docker as a user who "+
+			"may use it, or use --separate-volumes to start empty", u.dockerErr)
+	}
+	if missing := u.project.MissingExternal; len(missing) > 0 {
+		return fmt.Errorf("the external volume %s exists neither in the project nor in this machine's Docker: "+
+			"correct its name, or use --separate-volumes to start empty", missing[0])
 	}
 	return nil
 }
@@ -63,7 +68,7 @@ type volumeImport struct {
 
 // planImports checks the sources of the volumes that still lack their data.
 func (u *update) planImports() (imports []volumeImport, err error) {
-	if err := u.checkDockerResponded(); err != nil { // so far, only new volumes have caused a query
+	if err := u.checkNewVolumes(); err != nil {
 		return nil, err
 	}
 	for _, v := range u.importedVolumes() {
@@ -131,7 +136,11 @@ func (u *update) prepareBindImport(v *storage.Volume) (volumeImport, error) {
 }
 
 func (u *update) checkIdle(tree *localdata.Tree) error {
-	return cmp.Or(u.localDocker().CheckStopped(tree.Path), tree.CheckClosed())
+	docker := u.localDocker()
+	if u.dockerErr != nil {
+		u.warnOnce(fmt.Sprintf("cannot check whether a Docker container is writing to the imported files: %v", u.dockerErr))
+	}
+	return cmp.Or(docker.CheckStopped(tree.Path), tree.CheckClosed())
 }
 
 func (i volumeImport) String() string {

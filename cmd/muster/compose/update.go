@@ -65,7 +65,7 @@ func (f *updateFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.removeOrphans, "remove-orphans", false,
 		"remove the project's services that are no longer in the file")
 	c.Flags().BoolVar(&f.separateVolumes, "separate-volumes", false,
-		"create empty volumes even if Docker or another project has volumes with the same names or paths")
+		"create empty volumes even if they are external, or Docker or another project may have their data")
 	c.Flags().StringArrayVar(&f.overwrite, "overwrite", nil,
 		"copy local edits below this path in the project even if a container has changed the same files")
 }

@@ -52,7 +52,7 @@ func TestComposeAdoptsVolumesWithoutRecord(t *testing.T) {
 	p := e2e.NewComposeProject(t)
 	for _, version := range []string{"pg15", "pg17"} {
 		p.Write(strings.Replace(db, "pg17", version, 1)+rest, volumes)
-		p.Run("up")
+		p.Run("up", "--separate-volumes") // creates the external volume
 		e2e.CLI(t, "config", "rm", "/shop/compose/volumes")
 		p.Expect("db", ">/v/"+version+" >/a/file >/b/file >/running", "")
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -42,23 +43,39 @@ type container struct {
 
 func (c container) label(name string) string { return c.Config.Labels["com.docker.compose."+name] }
 
-// ErrUnresponsive means that an engine is running, but has not listed its volumes and containers.
-var ErrUnresponsive = errors.New("the container engine does not respond")
-
-// InspectDocker returns the first engine that responds, and the failures of those before it. It is not an error if none
-// is installed.
-func InspectDocker(ctx context.Context, project string) (_ Docker, failure error) {
+// InspectDocker returns the first engine that responds. It fails for an engine that may have volumes, but does not list
+// them. It is not an error if there is only a client, or none.
+func InspectDocker(ctx context.Context, project string) (Docker, error) {
 	for _, tool := range []string{"docker", "podman"} {
 		d := Docker{tool: tool, project: project}
-		if err := d.list(ctx); err == nil {
-			return d, failure
-		} else if len(d.volumes) > 0 || errors.Is(err, context.DeadlineExceeded) {
-			return Docker{}, fmt.Errorf("%w: %w", ErrUnresponsive, err)
-		} else if !errors.Is(err, exec.ErrNotFound) {
-			failure = errors.Join(failure, err)
+		err := d.list(ctx)
+		if err == nil {
+			return d, nil
+		}
+		if !errors.Is(err, exec.ErrNotFound) && d.hasEngine(err) {
+			return Docker{}, err
 		}
 	}
-	return Docker{}, failure
+	return Docker{}, nil
+}
+
+// hasEngine reports whether a client that has failed with err has an engine that hangs, denies access or is stopped.
+func (d *Docker) hasEngine(err error) bool {
+	// The clients exit with the same status in all cases, but quote the system's error.
+	denied := strings.Contains(strings.ToLower(err.Error()), "permission denied")
+	if denied || len(d.volumes) > 0 || errors.Is(err, context.DeadlineExceeded) {
+		return true
+	}
+	return d.tool == "docker" && os.Getenv("DOCKER_HOST") == "" && slices.ContainsFunc(dockerDataDirs, func(dir string) bool {
+		_, err := os.Stat(os.ExpandEnv(dir))
+		return err == nil
+	})
+}
+
+// dockerDataDirs are the default data directories of Docker Engine, rootless Docker, and Docker Desktop.
+var dockerDataDirs = []string{
+	"/var/lib/docker", "$HOME/.local/share/docker",
+	"$HOME/.docker/desktop", "$HOME/Library/Containers/com.docker.docker", "$LOCALAPPDATA/Docker/wsl",
 }
 
 func (d *Docker) list(ctx context.Context) error {

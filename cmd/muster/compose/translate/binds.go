@@ -67,8 +67,11 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	case v.stored != nil && v.stored == mounted:
 	case v.stored != nil && v.stored.Import != nil && hasFiles:
 		v.stored.Import.NewMounts = append(v.stored.Import.NewMounts, m.subpath)
-	case missing && (isTimezone || looksLikeFile(relative) && looksLikeFile(m.target)):
-		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
+	case missing && isTimezone:
+		s.warnAt("volumes", "%s is not mounted: this machine has no %s", m.target, source)
+		return
+	case missing && looksLikeFile(relative) && looksLikeFile(m.target):
+		s.failAt("volumes", "the file %s does not exist: create it, or remove its mount at %s", source, m.target)
 		return
 	case !hasFiles:
 		m.hasSubdirs = slices.ContainsFunc(content, func(f catalog.File) bool {
@@ -109,12 +112,8 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 	case err != nil:
 		s.failAt("volumes", "cannot ship %s: %v; it has to be a config, because %s", m.source.Name, err, reason)
 	case !m.readOnly:
-		when := "it is recreated or moved, or the local files change"
-		if s.Kind != Service {
-			when = "it stops"
-		}
-		s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when %s, because %s",
-			m.source.Name, when, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
+		s.failAt("volumes", "each container would get a temporary copy of %s, and lose its changes, because %s",
+			m.source.Name, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
 	}
 	s.mounts = append(s.mounts, m)
 }

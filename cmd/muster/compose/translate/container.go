@@ -124,9 +124,14 @@ func (s *service) takeSecurityOptions() {
 		case name == "seccomp" && value == "unconfined":
 			s.disableSeccomp(option)
 		case name == "apparmor":
-			s.warnAt("security_opt", "%q is ignored: all containers run under muster's AppArmor profile", option)
+			s.failAt("security_opt", "%q is not supported: remove it to run under muster's AppArmor profile", option)
+		case name == "seccomp" && value == "builtin":
+		case name == "seccomp":
+			s.failAt("security_opt", "%q is not supported: remove it to run under the node's seccomp profile", option)
+		case value == "unconfined":
+			s.warnAt("security_opt", "%q is ignored, so the container is more restricted than in Docker", option)
 		default:
-			s.warnAt("security_opt", "%q is ignored: only the node's seccomp profile applies", option)
+			s.failAt("security_opt", "%q is not supported: remove it", option)
 		}
 	}
 	if newPrivileges && !s.docker.Privileged {
@@ -167,7 +172,14 @@ func (s *service) takeLogging() {
 	if l == nil {
 		return
 	}
-	if takeIf(&l.Driver, "json-file", "local"); l.Driver != "" {
+	if l.Driver == "none" {
+		s.failAt("logging.driver", "none is not supported, because nodes store all output: redirect it in the command, "+
+			"or remove the key")
+		s.config.Logging = nil
+		return
+	}
+	takeIf(&l.Driver, "json-file", "local")
+	if l.Driver != "" {
 		return
 	}
 	for _, option := range []string{"max-size", "max-file"} {

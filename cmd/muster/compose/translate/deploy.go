@@ -84,7 +84,8 @@ func (s *service) takePlacement() {
 		case strings.EqualFold(m[1], "node.platform.arch"):
 			s.constrainArchitecture(m[2], m[3])
 		case m[1] == "node.role":
-			s.noteAt(key, "%q has no effect: muster has no managers, and any node can run tasks", text)
+			s.failAt(key, "%q is not supported, because muster has no managers: remove it, or select nodes with "+
+				"node.hostname or node.labels.NAME", text)
 		case nodeField(m[1]) == "":
 			s.failAt(key, "%q is not supported: use node.hostname, node.labels.NAME or node.platform.arch", text)
 		case m[2] == "==":

@@ -33,7 +33,7 @@ func (t *translator) localPath(source string) (relative string, ok bool) {
 var staticFileName = regexp.MustCompile(`(\.(cfg|cnf|conf|crt|env|ini|key|lua|pem|properties|sh|template|toml|vcl|` +
 	`ya?ml)|(Caddy|Core)file)$`)
 
-// copiesPerReplica reports whether a writable bind mount stays a config, because a volume would put all replicas on one
+// copiesPerReplica reports whether a bind mount has to be a config, because a volume would put all replicas on one
 // node. That applies to configuration files, and to any files if the replicas cannot share a node.
 func (s *service) copiesPerReplica(source string) bool {
 	if !s.several() {

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"slices"
 	"testing"
 
 	"muster/cmd/muster/compose/storage"
@@ -15,7 +16,7 @@ func TestWrittenLocalFilesBecomeVolumes(t *testing.T) {
 		`a: {volumes: ["./html:/v:ro"]}, b: {volumes: ["./html:/v"]}`: {"compose/bind.html,", "!config"},
 		`a: {volumes: ["./html:/v:ro", "./html/up:/u"]}`:              {"compose/bind.html/up,", "!config"},
 		`a: {volumes: ["./app.conf:/c:ro", ".:/app", "./new:/n"]}`:    {"bind../app.conf,", "bind../new,", "!config"},
-		`a: {volumes: ["./html:/v"], deploy: {mode: global}}`:         {"because the service is global"},
+		`a: {volumes: ["./html:/v"], deploy: {mode: global}}`:         {"error", "because the service is global"},
 	} {
 		c := newFakeCluster()
 		expect(t, file, c.up(t, file), want)
@@ -25,12 +26,11 @@ func TestWrittenLocalFilesBecomeVolumes(t *testing.T) {
 	}
 }
 
-func TestRunningServiceKeepsItsWritableConfig(t *testing.T) {
+func TestConfigOfRunningServiceDoesNotBecomeVolume(t *testing.T) {
 	const file = `a: {volumes: ["./app.conf:/c"]}`
 	c := newFakeCluster()
-	replicas := c.up(t, `a: {volumes: ["./app.conf:/c"], scale: 2}`)
-	expect(t, "replicas", replicas, []string{"several replicas", "!groupVolume"})
-	expect(t, "scaled down", c.up(t, file), []string{"deployed that way", "!groupVolume"})
+	expect(t, "read-only", c.up(t, `a: {volumes: ["./app.conf:/c:ro"]}`), []string{"config:", "!groupVolume"})
+	expect(t, "writable", c.up(t, file), []string{"error", "deployed that way"})
 	c.Users["/my-shop/a"] = storage.User{Stopped: true}
 	expect(t, "after down", c.up(t, file), []string{"groupVolume:compose/bind.app.conf/file,"})
 }
@@ -49,13 +49,13 @@ func TestDockerVolumeIsImportedOrRejected(t *testing.T) {
 
 func TestWritableConfigurationDoesNotPutReplicasOnOneNode(t *testing.T) {
 	const replicated = `a: {volumes: ["./app.conf:/c"], scale: 3}`
-	config, volume := []string{"has several replicas", "!groupVolume"}, []string{"groupVolume", "!config"}
+	rejected, volume := []string{"error", "has several replicas"}, []string{"groupVolume", "!config"}
 	for file, want := range map[string][]string{
-		replicated: config,
-		replicated + `, b: {volumes: ["./app.conf:/c:ro"]}`:                                         config,
+		replicated: rejected,
+		replicated + `, b: {volumes: ["./app.conf:/c:ro"]}`:                                         rejected,
 		replicated + `, b: {volumes: ["./app.conf:/c"]}`:                                            volume,
 		`a: {volumes: ["./html:/v"], scale: 3}`:                                                     volume,
-		`a: {volumes: ["./html:/v"], deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}}`: config,
+		`a: {volumes: ["./html:/v"], deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}}`: rejected,
 	} {
 		expect(t, file, newFakeCluster().up(t, file), want)
 	}
@@ -65,16 +65,30 @@ func TestWritableConfigurationDoesNotPutReplicasOnOneNode(t *testing.T) {
 }
 
 func TestWritableBindDoesNotPinReplicasThatNeedSeveralNodes(t *testing.T) {
-	config, volume := []string{"has several replicas", "!groupVolume"}, []string{"groupVolume", "!config"}
+	rejected, volume := []string{"error", "has several replicas"}, []string{"groupVolume", "!config"}
 	for keys, want := range map[string][]string{
-		`scale: 2, ports: [{target: 80, published: "80", mode: host}]`: config,
+		`scale: 2, ports: [{target: 80, published: "80", mode: host}]`: rejected,
 		`scale: 1, ports: [{target: 80, published: "80", mode: host}]`: volume,
 		`scale: 2, ports: [{target: 80, mode: host}]`:                  volume,
 		`scale: 2, ports: ["80:80"]`:                                   volume,
-		`scale: 2, network_mode: host`:                                 config,
-		`scale: 2, x-muster: {constraints: [[hostname, UNIQUE]]}`:      config,
+		`scale: 2, network_mode: host`:                                 rejected,
+		`scale: 2, x-muster: {constraints: [[hostname, UNIQUE]]}`:      rejected,
 		`scale: 2, x-muster: {constraints: [[hostname, IS, one]]}`:     volume,
 	} {
 		expect(t, keys, newFakeCluster().up(t, `a: {volumes: ["./html:/v"], `+keys+`}`), want)
+	}
+}
+
+func TestMissingExternalVolumeIsReported(t *testing.T) {
+	loaded, err := load(`{services: {a: {image: i, volumes: ["pg:/v"]}}, volumes: {pg: {external: true}}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for inDocker, want := range map[bool][]string{false: {"pg"}, true: nil} {
+		in := input(loaded.WithServicesDisabled()) // copies the project
+		in.InDocker = func(storage.Source) bool { return inDocker }
+		if p, err := Translate(in); err != nil || !slices.Equal(p.MissingExternal, want) {
+			t.Errorf("in Docker: %v: got %v, %v, want %v", inDocker, p.MissingExternal, err, want)
+		}
 	}
 }

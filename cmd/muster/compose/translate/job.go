@@ -26,7 +26,7 @@ func (s *service) takeTriggers(triggers *types.TriggerConfig) {
 		return
 	}
 	if triggers.Manual != nil && !*triggers.Manual {
-		s.warnAt("triggers.manual", "false is not enforced: `muster job start` can start any job")
+		s.failAt("triggers.manual", "false is not supported, because `muster job start` can start any job: remove it")
 	}
 	for i, schedule := range triggers.Schedule {
 		if i > 0 {

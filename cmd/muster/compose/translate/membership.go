@@ -54,9 +54,8 @@ func (s *service) joinNetworks() {
 	if !internal {
 		return
 	}
-	if s.labels[composelabel.Internal] = "true"; len(s.config.Ports) > 0 {
-		s.warnAt("ports", "are published, although Docker ignores them if all of a service's networks are internal")
-	}
+	s.labels[composelabel.Internal] = "true"
+	s.internal = true
 }
 
 // takeFixedAddress applies the service's ipv4_address in a network.

@@ -247,6 +247,8 @@ func (s *service) takePort(p *types.ServicePortConfig, end int, mapping map[stri
 	switch {
 	case err != nil:
 		s.failAt("ports", "%q is not a port number", first)
+	case s.internal:
+		s.warnAt("ports", "are not published, as in Docker, because all of the service's networks are internal")
 	case port == 0 && out.Address != "":
 		s.warnAt("ports", "port %d is not published: an address such as %s needs a fixed port", out.TargetPort, out.Address)
 	case port == 0:

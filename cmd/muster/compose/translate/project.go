@@ -71,6 +71,8 @@ type Project struct {
 	Colocated [][]*Unit
 	// NewVolumes lists the volumes that start empty, and the bind mounts that are empty and get no volume.
 	NewVolumes []*storage.Volume
+	// MissingExternal lists the names of the external volumes that neither the project nor Docker has.
+	MissingExternal []string
 }
 
 // Item is a secret or a config that has to be stored before the units are deployed.

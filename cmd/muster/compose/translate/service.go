@@ -25,6 +25,7 @@ type service struct {
 
 	global    bool
 	serves    bool // see declaresServer
+	internal  bool // all of its networks are internal
 	replicas  int
 	aliases   []string
 	networks  []string // the Compose networks that the service joins

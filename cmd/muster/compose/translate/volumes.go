@@ -91,9 +91,9 @@ func NamedQuery(project string, config types.VolumeConfig) storage.Query {
 }
 
 func (t *translator) configureVolume(v *volume, name string, config types.VolumeConfig) {
-	if v.external = v.external || bool(config.External); v.external && v.stored == nil && !t.isInDocker(v.source) {
-		t.warn(v.key+".external", "the volume is created, because the project has none of this name; "+
-			"`down --volumes` keeps it")
+	v.external = v.external || bool(config.External)
+	if v.external && v.stored == nil && !t.isInDocker(v.source) {
+		t.out.MissingExternal = appendNew(t.out.MissingExternal, v.source.Name)
 	}
 	for _, other := range t.Project.DisabledServices {
 		v.inactive = v.inactive || slices.ContainsFunc(other.Volumes, func(m types.ServiceVolumeConfig) bool {
