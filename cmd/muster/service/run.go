@@ -37,6 +37,9 @@ func runCommand() *cobra.Command {
 		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
 			return err
 		}
+		if err := checkDeletions(c, nodes, home, list); err != nil {
+			return err
+		}
 		if cli.IsDryRun(c) {
 			return showPlan(c, nodes, list)
 		}
@@ -49,6 +52,10 @@ func runCommand() *cobra.Command {
 			return runRequest(list).Run(c, nodes, undo)
 		}
 		for _, one := range list {
+			// A group may omit a service that an earlier turn has created.
+			if err := checkDeletions(c, nodes, home, []any{one}); err != nil {
+				return err
+			}
 			if err := runRequest([]any{one}).Run(c, nodes, undo); err != nil {
 				return err
 			}
@@ -61,6 +68,7 @@ func runCommand() *cobra.Command {
 	addAssumeFlags(c)
 	c.Flags().BoolVar(&inTurn, "in-turn", false, "deploy the services one at a time in file order, waiting for each to become ready")
 	cli.RequireWait(c, "in-turn")
+	c.Flags().Bool("prune", false, "delete the members of a group that its file does not list")
 	c.Flags().Duration("undo-after", 0, "roll back if the deployment has not finished within this time, such as 5m (default: never)")
 	c.Long = `Creates or updates the services that the files define. A service is deployed only if its definition has
 changed, or if another image was pushed under its tag.
