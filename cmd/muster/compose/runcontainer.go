@@ -73,7 +73,7 @@ func (r *oneOffRun) idleDefinition() map[string]any {
 }
 
 func (r *oneOffRun) create(ctx context.Context, definition map[string]any) error {
-	if err := deffile.CheckSupported(ctx, r.nodes, definition); err != nil {
+	if err := deffile.Check(ctx, r.nodes, definition); err != nil {
 		return err
 	}
 	if r.unit().Kind != translate.Service {

@@ -238,7 +238,7 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.DefinitionChange, error) {
 	var definitions []any
 	for _, unit := range u.units {
-		if err := deffile.CheckSupported(u.cmd.Context(), u.nodes, unit.Definition); err != nil {
+		if err := deffile.Check(u.cmd.Context(), u.nodes, unit.Definition); err != nil {
 			return nil, err
 		}
 		if unit.Kind == translate.Service {

@@ -12,10 +12,13 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// CheckSupported returns an error if the definitions have a field of this release while the cluster's upgrade is not
-// finished. A leader of the previous release would accept them, and drop the field. Each definition is an app, a pod,
-// a group or a job.
-func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...any) error {
+// Check rejects definitions that the cluster would accept, but not run as intended: those with an ambiguous schedule,
+// and those with a field of this release while the upgrade is not finished. A leader of the previous release would drop
+// that field. Each definition is an app, a pod, a group or a job.
+func Check(ctx context.Context, nodes *client.Client, definitions ...any) error {
+	if err := checkSchedules(definitions); err != nil {
+		return err
+	}
 	forms := func() []any { return []any{&definition.App{}, &definition.PodForm{}, &jobs.Job{}} }
 	return checkSupported(ctx, nodes, forms, definitions)
 }

@@ -107,7 +107,7 @@ func (s jobStore) plan(defs []declaration) ([]change, error) {
 		if err != nil {
 			return c, err
 		}
-		return c, deffile.CheckSupported(s.cmd.Context(), s.nodes, def.Fields)
+		return c, deffile.Check(s.cmd.Context(), s.nodes, def.Fields)
 	})
 }
 

@@ -102,7 +102,7 @@ func (s serviceStore) plan(defs []declaration) (changes []change, err error) {
 		}
 		list, byID[def.id] = append(list, def.Fields), def.Fields
 	}
-	if err := deffile.CheckSupported(s.cmd.Context(), s.nodes, list...); err != nil {
+	if err := deffile.Check(s.cmd.Context(), s.nodes, list...); err != nil {
 		return nil, err
 	}
 	planned, err := s.dryRun(list...)

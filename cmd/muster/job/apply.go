@@ -123,7 +123,7 @@ func noteRejections(c *cobra.Command, nodes *client.Client, defs []deffile.Defin
 func applyJob(c *cobra.Command, nodes *client.Client, def deffile.Definition) (appliedJob, error) {
 	const path = "/v0/scheduled-jobs"
 	j := appliedJob{Job: &jobs.Job{}, verb: "created"}
-	if err := deffile.CheckSupported(c.Context(), nodes, def.Fields); err != nil {
+	if err := deffile.Check(c.Context(), nodes, def.Fields); err != nil {
 		return j, err
 	}
 	conflict := nodes.SendJSON(c.Context(), http.MethodPost, path, def.Fields, &j)

@@ -34,7 +34,7 @@ func runCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
+		if err := deffile.Check(c.Context(), nodes, list...); err != nil {
 			return err
 		}
 		if err := checkDeletions(c, nodes, home, list); err != nil {

@@ -27,7 +27,7 @@ func (o runOptions) runAsService(c *cobra.Command, nodes *client.Client) error {
 	}
 	definition["id"] = "/" + strings.TrimPrefix(home.Path(o.serviceName()), "/")
 
-	if err := deffile.CheckSupported(c.Context(), nodes, definition); err != nil {
+	if err := deffile.Check(c.Context(), nodes, definition); err != nil {
 		return err
 	}
 	put := serviceclient.Change{Method: http.MethodPut, Path: "/v2/apps", Body: []any{definition}}

@@ -52,6 +52,7 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 		`security_opt: [seccomp=builtin]`:          {"!error", "!warning"},
 		`security_opt: ["label:type:x_t"]`:         {"error services.web.security_opt"},
 		`security_opt: [systempaths=unconfined]`:   {"warning services.web.security_opt"},
+		`x-muster: {schedule: "0 0 4 * * *"}`:      {"error services.web.x-muster.schedule", "seconds"},
 		`logging: {driver: none}`:                  {"error services.web.logging.driver"},
 		`security_opt: [seccomp=unconfined]`:       {"allow_unconfined_seccomp", "!key:seccomp"},
 		`cpuset: "0-1", pull_policy: daily`:        {"{key:cpuset-cpus,value:0-1}", "!warning"},

@@ -3,21 +3,23 @@ package translate
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/jobs/cron"
 )
 
 // takeSchedule makes the service a job if x-muster has a schedule.
 func (s *service) takeSchedule() {
-	cron, timezone := s.extra["schedule"], s.extra["timezone"]
-	if cron == nil {
+	expression, timezone := s.extra["schedule"], s.extra["timezone"]
+	if expression == nil {
 		return
 	}
 	delete(s.extra, "schedule")
 	delete(s.extra, "timezone")
-	s.setSchedule(extensionKey+".schedule", cron, cmp.Or(timezone, "UTC"))
+	s.setSchedule(extensionKey+".schedule", expression, cmp.Or(timezone, "UTC"))
 }
 
 // takeTriggers applies the triggers of an entry in the top-level key jobs.
@@ -42,12 +44,15 @@ func (s *service) takeTriggers(triggers *types.TriggerConfig) {
 	}
 }
 
-func (s *service) setSchedule(key string, cron, timezone any) {
+func (s *service) setSchedule(key string, expression, timezone any) {
 	s.Kind = Triggered
-	s.schedule = map[string]any{"id": "compose", "cron": cron, "timezone": timezone, "concurrencyPolicy": jobs.Forbid}
+	s.schedule = map[string]any{"id": "compose", "cron": expression, "timezone": timezone, "concurrencyPolicy": jobs.Forbid}
 	text, err := json.Marshal(s.schedule)
 	if err == nil {
 		_, err = jobs.ParseSchedule(text)
+	}
+	if err == nil {
+		err = cron.CheckUnambiguous(fmt.Sprint(expression))
 	}
 	if err != nil {
 		s.failAt(key, "%v", err)
