@@ -42,23 +42,40 @@ func (p *pull) fetchLayers(ctx context.Context, downloads []layerDownload) error
 	return g.Wait()
 }
 
+// maxFailedDownloads limits the attempts to download a layer that add no data to it.
+const maxFailedDownloads = 3
+
 // download completes the download of a layer from the image registry.
+//
+// resumingBody can only repeat its last request, whose token or signed URL may have expired since. After any attempt
+// that has made progress, the rest is therefore requested from the image registry again, which issues new ones.
 func (p *pull) download(ctx context.Context, d *blob.Download, throttle func(io.Reader) io.Reader) error {
-	for try := 1; ; try++ {
-		resumed := d.Offset() > 0
+	for failures := 0; ; {
+		offset := d.Offset()
 		err := p.downloadOnce(ctx, d, throttle)
 		if err != nil && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if resumed && errors.Is(err, blob.ErrCorrupt) && try < 3 {
+		if err == nil || errors.As(err, new(blob.StorageError)) {
+			return err
+		}
+		if d.Offset() > offset {
+			continue
+		}
+
+		failures++
+		if failures == maxFailedDownloads {
+			return err
+		}
+		if offset > 0 && errors.Is(err, blob.ErrCorrupt) {
 			continue // the earlier part may have been the corrupt one
 		}
-		if try == 3 || !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, unix.ECONNRESET) {
+		if !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, unix.ECONNRESET) {
 			return err
 		}
 		select { // the connection broke, so retry after a pause
 		case <-ctx.Done():
-		case <-time.After(time.Duration(try) * time.Second):
+		case <-time.After(time.Duration(failures) * time.Second):
 		}
 	}
 }

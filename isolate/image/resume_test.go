@@ -6,9 +6,15 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"muster/isolate/image/blob"
+	"muster/isolate/isolatetest/registry"
 )
 
 // breaking is a ResponseWriter that aborts the connection after a given number of bytes.
@@ -62,5 +68,74 @@ func TestInterruptedDownloadResumes(t *testing.T) {
 					len(got), len(layer), asked.Load(), err, c.asked, c.err)
 			}
 		})
+	}
+}
+
+// pushLayer pushes an image with one layer. It returns the image's name, and the layer's digest and content.
+func pushLayer(t *testing.T, r *registry.Registry) (image, digest string, content []byte) {
+	t.Helper()
+	layer := text(t, "a", strings.Repeat("abc", 1000))
+	img := registry.Image(t, v1.Config{}, layer)
+	body, err := layer.Compressed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer body.Close()
+	if content, err = io.ReadAll(body); err != nil {
+		t.Fatal(err)
+	}
+	digest, _ = layerDigest(t, img, 0)
+	return r.Push("app:1", img), digest, content
+}
+
+func TestDownloadOutlastsTokensAndSignedURLs(t *testing.T) {
+	for name, hosting := range map[string]registry.Hosting{"token": {}, "signed URL": {RedirectBlobs: true}} {
+		t.Run(name, func(t *testing.T) {
+			r, s := registry.New(t), open(t, Config{StallTimeout: 2 * time.Second})
+			image, digest, content := pushLayer(t, r)
+			r.RequireTokens(hosting)
+
+			// The first response stalls, and the others break. Access has expired after each of them.
+			const parts = 2 * maxFailedDownloads
+			var responses atomic.Int32
+			r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
+				if !strings.HasSuffix(q.URL.Path, digest) {
+					return false
+				}
+				r.Expire()
+				if responses.Add(1) == 1 {
+					defer func() { <-q.Context().Done() }()
+				}
+				http.ServeContent(&breaking{w, len(content)/parts + 1}, q, "", time.Time{}, bytes.NewReader(content))
+				return true
+			}
+
+			s.mustPull(t, Request{Name: image})
+			if n := responses.Load(); n != parts {
+				t.Errorf("the layer arrived in %d responses, want %d", n, parts)
+			}
+		})
+	}
+}
+
+func TestCorruptDownloadIsNotRepeatedForever(t *testing.T) {
+	r, s := registry.New(t), open(t, Config{})
+	image, digest, content := pushLayer(t, r)
+	r.RequireTokens(registry.Hosting{RedirectBlobs: true})
+	var responses atomic.Int32
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
+		if !strings.HasSuffix(q.URL.Path, digest) {
+			return false
+		}
+		r.Expire()
+		responses.Add(1)
+		zeros := bytes.NewReader(make([]byte, len(content)))
+		http.ServeContent(&breaking{w, len(content)/2 + 1}, q, "", time.Time{}, zeros)
+		return true
+	}
+
+	_, err := s.Pull(t.Context(), Request{Name: image})
+	if n := responses.Load(); !errors.Is(err, blob.ErrCorrupt) || n != 2*maxFailedDownloads {
+		t.Errorf("got %v after %d responses, want ErrCorrupt after %d", err, n, 2*maxFailedDownloads)
 	}
 }

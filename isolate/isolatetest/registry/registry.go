@@ -37,12 +37,16 @@ type Registry struct {
 	mu       sync.Mutex
 	requests []string // method and path of each request, except those from Push
 	guard    string   // required user:password; "" if there is no authentication
+
+	hosting      *Hosting // nil unless tokens are required
+	generation   int      // of the valid tokens and signed URLs
+	repositories map[string]bool
 }
 
 // New starts a registry that is stopped when the test ends.
 func New(t testing.TB) *Registry {
 	t.Helper()
-	r := &Registry{t: t}
+	r := &Registry{t: t, repositories: map[string]bool{}}
 	inner := ggcr.New(ggcr.Logger(log.New(io.Discard, "", 0)))
 	r.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if q.Header.Get("User-Agent") != pusher && r.answered(w, q) {
@@ -65,6 +69,9 @@ func (r *Registry) answered(w http.ResponseWriter, q *http.Request) bool {
 	if guard != "" && q.Header.Get("Authorization") != "Basic "+base64.StdEncoding.EncodeToString([]byte(guard)) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
 		w.WriteHeader(http.StatusUnauthorized)
+		return true
+	}
+	if r.checkToken(w, q) {
 		return true
 	}
 	return r.Intercept != nil && r.Intercept(w, q)
@@ -112,6 +119,9 @@ func (r *Registry) put(repository string, write func(name.Reference) error) stri
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.repositories[ref.Context().RepositoryStr()] = true
 	return full
 }
 
