@@ -365,7 +365,7 @@ func TestPrivateRegistry(t *testing.T) {
 	full := r.Push("private/x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	r.RequireAuth("ann:s3cret")
 	s := open(t, Config{})
-	s.expectPullError(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": no credentials")
+	s.expectPullError(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": the repository private/x does not exist, or it needs credentials")
 	err := s.expectPullError(t, Request{Name: full, Auth: []byte(registry.DockerConfig(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
 	if strings.Contains(err.Error(), "wr0ng") {
 		t.Errorf("the error contains the password: %v", err)
@@ -383,6 +383,20 @@ func TestPrivateRegistry(t *testing.T) {
 	if _, err := Open(Config{Dir: t.TempDir(), Auth: `{"auths":{"h":{"auth":"czNjcmV0"}}}`}, nil); err == nil || strings.Contains(err.Error(), "czNj") {
 		t.Errorf("invalid docker_config: got %v, want an error without the credentials", err)
 	}
+}
+
+func TestDenialOfMisspelledNameDoesNotBlameCredentials(t *testing.T) {
+	r, s := registry.New(t), open(t, Config{})
+	right := r.Push("nginx:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
+	r.RequireTokens(registry.Hosting{Account: "ann:s3cret"})
+	misspelled := r.Host + "/ngnix:1"
+	valid, invalid := []byte(registry.DockerConfig(r.Host, "ann:s3cret")), []byte(registry.DockerConfig(r.Host, "ann:x"))
+
+	s.expectPullError(t, Request{Name: misspelled}, "the repository ngnix does not exist, or it needs credentials")
+	s.expectPullError(t, Request{Name: misspelled, Auth: valid},
+		`the repository ngnix does not exist, or the credentials of user "ann" give no access`)
+	s.expectPullError(t, Request{Name: right, Auth: invalid}, `it rejected the credentials of user "ann"`)
+	s.mustPull(t, Request{Name: right, Auth: valid})
 }
 
 func TestImagesOnDisk(t *testing.T) {

@@ -62,16 +62,30 @@ func explainRegistryError(ref name.Reference, accounts credentials, err error) e
 	host := ref.Context().RegistryStr()
 	switch answer.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		why := "no credentials for it were found in this node's docker_config or in the image's docker.config (type MESOS only)"
-		if a, ok := accounts.of(ref.Context().Name()); ok {
-			why = fmt.Sprintf("it rejected the credentials of user %q", a.Username)
-		}
 		return fmt.Errorf("%w: image %s: %d %s by registry %s: %s", isolate.ErrStart, ref, answer.StatusCode,
-			http.StatusText(answer.StatusCode), host, why)
+			http.StatusText(answer.StatusCode), host, explainDenial(ref.Context(), accounts, answer))
 	case http.StatusNotFound:
 		return fmt.Errorf("%w: image %s: registry %s has no such image, tag or digest", isolate.ErrStart, ref, host)
 	}
 	return fmt.Errorf("image %s: registry %s: %w", ref, host, err)
+}
+
+// explainDenial returns the possible reasons for the status 401 or 403. Hosted image registries do not reveal which
+// repositories exist, so they deny access to a misspelled name too.
+func explainDenial(repository name.Repository, accounts credentials, denial *transport.Error) string {
+	account, ok := accounts.of(repository.Name())
+	if !ok {
+		return fmt.Sprintf("the repository %s does not exist, or it needs credentials, and none were found in this "+
+			"node's docker_config or in the image's docker.config (type MESOS only)", repository.RepositoryStr())
+	}
+
+	// A request has a token only if the token service has accepted the credentials.
+	hasToken := denial.Request != nil && strings.HasPrefix(denial.Request.Header.Get("Authorization"), "Bearer ")
+	if denial.StatusCode == http.StatusUnauthorized && !hasToken {
+		return fmt.Sprintf("it rejected the credentials of user %q", account.Username)
+	}
+	return fmt.Sprintf("the repository %s does not exist, or the credentials of user %q give no access to it",
+		repository.RepositoryStr(), account.Username)
 }
 
 // open finds an image in the configured local directory. It first looks for the archive NAME:TAG.tar, which `docker
