@@ -54,12 +54,16 @@ func (e *Error) Error() string {
 	return text
 }
 
+// IsDigestMismatch reports whether the server has found that a body differs from its well-formed Content-MD5. Garage
+// reports that with InvalidDigest, which Amazon S3 uses only for a malformed header.
+func (e *Error) IsDigestMismatch() bool { return e.Code == "BadDigest" || e.Code == "InvalidDigest" }
+
 // Permanent reports whether repeating the request cannot help.
 func (e *Error) Permanent() bool {
 	switch {
 	case e.Status == http.StatusTooManyRequests, e.Status == http.StatusRequestTimeout:
 		return false
-	case e.Code == "RequestTimeout", e.Code == "OperationAborted", e.Code == "BadDigest":
+	case e.Code == "RequestTimeout", e.Code == "OperationAborted", e.IsDigestMismatch():
 		return false
 	}
 	return e.Status/100 != 2 && e.Status < 500 || e.Status == http.StatusNotImplemented

@@ -72,7 +72,7 @@ func (u *upload) serverComputesMD5(ctx context.Context) bool {
 	etag, err := u.callOnce(ctx, probe, nil)
 	if err != nil {
 		failure, responded := errors.AsType[*Error](err)
-		return responded && failure.Code == "BadDigest"
+		return responded && failure.IsDigestMismatch()
 	}
 
 	// The credentials need not allow deletions. The next probe then replaces this one.

@@ -24,6 +24,8 @@ const checkInput, checkCRC = "123456789", "rosUhgp5mIg="
 // quirkyServer claims to hold checkInput. Its zero value checks Content-MD5.
 type quirkyServer struct {
 	etag, crc, content string // replace the correct values
+	mismatchCode       string // replaces BadDigest
+	damagedUploads     int    // how many uploads are damaged in transit
 	ignoresMD5         bool
 	echoesMD5          bool
 	deniesProbe        bool
@@ -41,6 +43,10 @@ func (s *quirkyServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Method == http.MethodPut && s.damagedUploads > 0 {
+		s.damagedUploads--
+		body[0]++
+	}
 	sum := md5.Sum(body)
 	if s.echoesMD5 {
 		copy(sum[:], claimed)
@@ -52,7 +58,7 @@ func (s *quirkyServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	case isProbe && s.deniesProbe, r.Method == http.MethodGet && s.deniesReads:
 		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 	case r.Method == http.MethodPut && !s.ignoresMD5 && !bytes.Equal(sum[:], claimed):
-		http.Error(w, "<Error><Code>BadDigest</Code></Error>", http.StatusBadRequest)
+		http.Error(w, "<Error><Code>"+cmp.Or(s.mismatchCode, "BadDigest")+"</Code></Error>", http.StatusBadRequest)
 	case r.Method == http.MethodPut:
 		s.hasProbe = isProbe
 		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sum))
@@ -73,16 +79,19 @@ func TestProofNeedsAChecksumThatTheServerHasComputed(t *testing.T) {
 		server quirkyServer
 		proven bool
 	}{
-		"checks Content-MD5":     {quirkyServer{}, true},
-		"only computes the ETag": {quirkyServer{ignoresMD5: true}, true},
-		"opaque ETag, and a CRC": {quirkyServer{etag: `"kms"`, crc: checkCRC}, true},
-		"opaque ETag":            {quirkyServer{etag: `"kms"`}, false},
-		"wrong CRC":              {quirkyServer{crc: "AAAAAAAAAAA="}, false},
-		"echoes Content-MD5":     {quirkyServer{echoesMD5: true}, false},
-		"denies the probe":       {quirkyServer{deniesProbe: true}, false},
-		"denies reads":           {quirkyServer{deniesReads: true}, false},
-		"object is too short":    {quirkyServer{content: checkInput[1:]}, false},
-		"object is too long":     {quirkyServer{content: checkInput + "0"}, false},
+		"checks Content-MD5":          {quirkyServer{}, true},
+		"damage in transit":           {quirkyServer{damagedUploads: 1}, true},
+		"Garage":                      {quirkyServer{mismatchCode: "InvalidDigest"}, true},
+		"damage on the way to Garage": {quirkyServer{mismatchCode: "InvalidDigest", damagedUploads: 1}, true},
+		"only computes the ETag":      {quirkyServer{ignoresMD5: true}, true},
+		"opaque ETag, and a CRC":      {quirkyServer{etag: `"kms"`, crc: checkCRC}, true},
+		"opaque ETag":                 {quirkyServer{etag: `"kms"`}, false},
+		"wrong CRC":                   {quirkyServer{crc: "AAAAAAAAAAA="}, false},
+		"echoes Content-MD5":          {quirkyServer{echoesMD5: true}, false},
+		"denies the probe":            {quirkyServer{deniesProbe: true}, false},
+		"denies reads":                {quirkyServer{deniesReads: true}, false},
+		"object is too short":         {quirkyServer{content: checkInput[1:]}, false},
+		"object is too long":          {quirkyServer{content: checkInput + "0"}, false},
 	} {
 		client, err := s3client.New(s3client.Config{Endpoint: "http://s3.test"}, "b", &http.Client{Transport: &c.server})
 		if err != nil {
