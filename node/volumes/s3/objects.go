@@ -2,13 +2,18 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 )
 
-// Delete deletes an object.
+// Delete deletes an object, if it exists.
 func (b *Bucket) Delete(ctx context.Context, key string) error {
 	_, err := b.call(ctx, fewRetries, request{Method: http.MethodDelete, Key: key}, nil)
+	// Unlike S3, Google Cloud Storage reports a missing object, as it does for the retry after a lost response.
+	if failure, responded := errors.AsType[*Error](err); responded && failure.Code == "NoSuchKey" {
+		return nil
+	}
 	return err
 }
 

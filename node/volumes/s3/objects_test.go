@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/isolate/lib/s3client"
+	"muster/node/volumes/s3/s3test"
 )
 
 // largePages responds with nine pages that each use an eighth of the memory limit.
@@ -30,5 +31,36 @@ func TestListLimitsItsMemory(t *testing.T) {
 	}
 	if _, err := (&Bucket{client: client}).List(t.Context(), ""); !strings.Contains(fmt.Sprint(err), "TooManyObjects") {
 		t.Errorf("got %v, want TooManyObjects", err)
+	}
+}
+
+// openWithObject returns a client for a server, after it has stored an object there.
+func openWithObject(t *testing.T, server *s3test.Server, key string) *Bucket {
+	t.Helper()
+	b, err := Open("bucket", []byte(server.Credentials))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Close)
+	if err := b.Put(t.Context(), key, strings.NewReader("content"), 0); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestDeleteCanBeRepeated(t *testing.T) {
+	server := s3test.Start(t)
+	b := openWithObject(t, server, "k")
+	for attempt := range 2 {
+		if err := b.Delete(t.Context(), "k"); err != nil || len(server.Objects()) > 0 {
+			t.Errorf("attempt %d: got error %v and %d objects", attempt+1, err, len(server.Objects()))
+		}
+	}
+}
+
+func TestDeleteFailsWithoutTheBucket(t *testing.T) {
+	b, _ := serve(t, func(string) (int, string) { return 404, "<Error><Code>NoSuchBucket</Code></Error>" })
+	if err := b.Delete(t.Context(), "k"); err == nil {
+		t.Error("the deletion succeeded")
 	}
 }

@@ -17,6 +17,7 @@ import (
 )
 
 // Server serves the same objects under every bucket name. Like S3, it checks Content-MD5 and derives ETags from MD5.
+// Like Google Cloud Storage, it rejects the deletion of a missing object.
 type Server struct {
 	Credentials string      // the text of a secret
 	Denying     atomic.Bool // all requests fail
@@ -71,7 +72,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.completeUpload(w, key)
 	case r.Method == http.MethodDelete && r.URL.Query().Has("uploadId"):
 		delete(s.parts, key)
-	case r.Method == http.MethodDelete:
+	case r.Method == http.MethodDelete && s.objects[key] != nil:
 		delete(s.objects, key)
 	case key == "":
 		fmt.Fprint(w, "<ListBucketResult>")
