@@ -231,6 +231,21 @@ func TestSuppliedIngressCertificateIsReportedTwoWeeksAhead(t *testing.T) {
 	}
 }
 
+func TestShortLivedIngressCertificateIsReportedOnlyIfRenewalIsLate(t *testing.T) {
+	now := time.Now()
+	hour := func(n time.Duration) time.Time { return now.Add(n * time.Hour) }
+	s := Status{Ingress: &ingress.Status{Certificates: []certs.HostStatus{
+		{Host: "new", Source: "acme", ValidFrom: now, Expires: hour(24)},
+		{Host: "due", Source: "acme", ValidFrom: hour(-17), Expires: hour(7)},
+		{Host: "supplied", Source: "file", ValidFrom: hour(-12), Expires: hour(12)},
+		{Host: "late", Source: "acme", ValidFrom: hour(-19), Expires: hour(5)},
+		{Host: "expired", Source: "acme", ValidFrom: hour(-25), Expires: hour(-1)},
+	}}}
+	if got := s.expiringHosts(now); !slices.Equal(got, []string{"late", "expired"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestParseService(t *testing.T) {
 	for text, want := range map[string]string{
 		"/shop/db": "db.shop.muster", "shop/db:80": "db.shop.muster", "DB.shop.muster.": "db.shop.muster",

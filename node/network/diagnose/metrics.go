@@ -6,8 +6,8 @@ import (
 	"muster/node/netmap/route"
 )
 
-// certificateMargin is the remaining lifetime below which an ingress certificate is reported as expiring. Certificates
-// with a lifetime of 90 days or 6 days are both normally renewed before this point.
+// certificateMargin is the remaining lifetime below which an ingress certificate is reported as expiring. It is
+// limited to a quarter of the whole lifetime, because certificates are renewed when a third is left.
 const certificateMargin = 36 * time.Hour
 
 // suppliedMargin replaces certificateMargin for a certificate that a person may have to renew.
@@ -59,9 +59,10 @@ func (s *Status) Metrics(now time.Time) map[string]float64 {
 // expiringHosts returns the hosts whose certificates have expired or are about to.
 func (s *Status) expiringHosts(now time.Time) (hosts []string) {
 	for _, c := range s.Ingress.Certificates {
-		margin := certificateMargin
+		lifetime := c.Expires.Sub(c.ValidFrom)
+		margin := min(certificateMargin, lifetime/4)
 		isSupplied := c.Source == route.FileCertificate || c.Source == route.SecretCertificate
-		if isSupplied && c.Expires.Sub(c.ValidFrom) > 2*suppliedMargin { // a program renews shorter ones
+		if isSupplied && lifetime > 2*suppliedMargin { // a program renews shorter ones
 			margin = suppliedMargin
 		}
 		if c.Source != "" && c.Expires.Sub(now) < margin {
