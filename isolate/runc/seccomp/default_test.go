@@ -85,9 +85,18 @@ func defaultCode(t *testing.T, caps ...string) []unix.SockFilter {
 	return code
 }
 
+// replacementCalls are the denied system calls that replace an older interface. Programs such as xfsprogs use that
+// interface only after ENOSYS.
+var replacementCalls = []string{
+	"file_getattr", "file_setattr", "listmount", "listns", "open_tree_attr", "rseq_slice_yield", "statmount",
+}
+
 // checkOldVerdicts evaluates code for all system call numbers, including unassigned ones, ARM's private ones and x32's.
 func checkOldVerdicts(t *testing.T, code []unix.SockFilter, arch uint32, table []call) {
 	verdicts, want := oldVerdicts(t), map[uint32]uint32{}
+	for _, name := range replacementCalls {
+		verdicts[name] = absent
+	}
 	for _, c := range table {
 		if verdict := oldVerdictOf(verdicts, c.name); verdict != absent {
 			want[c.number] = verdict
@@ -170,6 +179,14 @@ func TestDefaultProfileDeniesNewSocketsThroughSocketcall(t *testing.T) {
 			for operation := uint64(socket); operation <= last; operation++ {
 				checkVerdict(t, code, "socketcall", upper|operation, denyUnless(operation != socket))
 			}
+		}
+	}
+}
+
+func TestDeniedReplacementCallsAppearToBeMissing(t *testing.T) {
+	for _, code := range [][]unix.SockFilter{defaultCode(t), defaultCode(t, "CAP_SYS_ADMIN")} {
+		for _, name := range replacementCalls {
+			checkVerdict(t, code, name, 0, absent)
 		}
 	}
 }
