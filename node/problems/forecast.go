@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// ExpiryMargin is how long before its expiry a token or a supplied certificate is reported.
+// ExpiryMargin is how long before its expiry a token or a supplied certificate is reported. A certificate is
+// not reported before the last quarter of its lifetime, so that a short one can be renewed first.
 const ExpiryMargin = 14 * 24 * time.Hour
 
 // Token is a token in use that expires soon, or has expired recently.

@@ -116,7 +116,7 @@ func (f *findings) checkReports(s *Snapshot) {
 			}
 		}
 		checkExpiry("membership", r.MembershipExpires, membershipMargin)
-		checkExpiry("HTTPS", r.TLSExpires, ExpiryMargin)
+		checkExpiry("HTTPS", r.TLSExpires, min(ExpiryMargin, r.TLSExpires.Sub(r.TLSValidFrom)/4))
 		if from := r.TLSValidFrom; from.After(r.Time) && from.After(r.Time.Add(-r.Skew)) { // by both clocks
 			p := f.addNode(CertificateExpiring, n, "its HTTPS certificate is not valid before %s", formatTime(from))
 			p.part, p.Remedy = "HTTPS start", "replace tls_cert if it is set; otherwise the node renews it within minutes "+
