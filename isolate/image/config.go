@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"muster/isolate/image/registryconfig"
 	"muster/isolate/secret"
 	"muster/offers/extension/privilege"
 	"muster/offers/mesos"
@@ -111,6 +111,7 @@ func textOrFile(text string) ([]byte, error) {
 // origin is where an image is pulled from if its name does not include a registry.
 type origin struct {
 	registry string // host[:port]; "" means Docker Hub
+	prefix   string // path under which registry stores the repositories; may be empty
 	dir      string // if set, a directory of archives and OCI layouts to use instead
 	insecure bool
 }
@@ -128,23 +129,12 @@ func parseOrigin(text string) (origin, error) {
 		}
 		return origin{dir: dir}, nil
 	}
-	wrong := func(why string) (origin, error) {
-		return origin{}, fmt.Errorf("%w: docker_registry: %q %s: want https://host[:port], http://host[:port] or an absolute path", ErrConfig, text, why)
+	mirror, err := registryconfig.ParseMirror(text)
+	if err != nil {
+		return origin{}, fmt.Errorf("%w: docker_registry: %w, or an absolute path", ErrConfig, err)
 	}
-	if !strings.Contains(text, "://") {
-		text = "https://" + text
-	}
-	u, err := url.Parse(text)
-	switch {
-	case err != nil:
-		return wrong("cannot be read")
-	case u.Scheme != "https" && u.Scheme != "http":
-		return wrong("is neither http nor https")
-	case u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "":
-		return wrong("is not a valid registry")
-	}
-	if dockerHub[u.Host] {
+	if registryconfig.IsDockerHub(mirror.Host) {
 		return origin{}, nil
 	}
-	return origin{registry: u.Host, insecure: u.Scheme == "http"}, nil
+	return origin{registry: mirror.Host, prefix: mirror.Prefix, insecure: mirror.Insecure}, nil
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/image/registryconfig"
+
 	"github.com/google/go-containerregistry/pkg/authn"
 )
 
@@ -66,7 +68,7 @@ func (s *Store) lookUpCredentials(ctx context.Context, registry string) (_ crede
 		return accounts, false
 	}
 	server, program := registry, by.Store
-	if dockerHub[registry] {
+	if registryconfig.IsDockerHub(registry) {
 		server = "https://index.docker.io/v1/" // the key under which `docker login` stores Docker Hub's account
 	}
 	for host, helper := range by.ByRegistry {

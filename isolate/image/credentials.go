@@ -7,15 +7,14 @@ import (
 	"fmt"
 	"strings"
 
+	"muster/isolate/image/registryconfig"
+
 	"github.com/google/go-containerregistry/pkg/authn"
 )
 
 // credentials holds the credentials of a Docker config. The key is a registry's host[:port], optionally followed by a
 // repository prefix. The secrets must never be printed.
 type credentials map[string]authn.AuthConfig
-
-// dockerHub lists the host names of Docker Hub.
-var dockerHub = map[string]bool{"docker.io": true, "index.docker.io": true, "registry-1.docker.io": true, "registry.docker.io": true}
 
 // parseCredentials parses the output of `docker login`: config.json, or the legacy .dockercfg.
 func parseCredentials(body []byte) (credentials, error) {
@@ -62,7 +61,7 @@ func registryKey(host string) string {
 	}
 	host = strings.TrimSuffix(host, "/")
 	host = strings.TrimSuffix(strings.TrimSuffix(host, "/v1"), "/v2")
-	if name, rest, _ := strings.Cut(host, "/"); dockerHub[name] {
+	if name, rest, _ := strings.Cut(host, "/"); registryconfig.IsDockerHub(name) {
 		return strings.TrimSuffix("index.docker.io/"+rest, "/")
 	}
 	return host

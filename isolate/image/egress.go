@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 
 	"muster/isolate/egress"
+	"muster/isolate/image/registryconfig"
 )
 
 // egressLookupTimeout limits the delay with which a cached image starts at a site whose DNS server is unreachable.
@@ -27,7 +28,7 @@ func (w *registryTransport) policyFor(ctx context.Context, host string) *egress.
 // checkEgress returns an error if a task may not connect to a registry, and so may not use its cached images.
 func (w *registryTransport) checkEgress(ctx context.Context, r name.Registry) error {
 	host := r.RegistryStr()
-	if dockerHub[host] {
+	if registryconfig.IsDockerHub(host) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, egressLookupTimeout)

@@ -441,7 +441,7 @@ func TestGCSettingsAreParsed(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	for text, want := range map[string]string{"ftp://x": "neither http", "https://a/b": "not a valid registry", "/no/such": "no such file", "/etc/passwd": "not a directory"} {
+	for text, want := range map[string]string{"ftp://x": "neither http", "https://a?b": "not a valid registry", "/no/such": "no such file", "/etc/passwd": "not a directory"} {
 		if _, err := parseOrigin(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("docker_registry %s: %v", text, err)
 		}

@@ -462,6 +462,35 @@ func TestUnqualifiedNamesUseConfiguredRegistry(t *testing.T) {
 	s.expectPullError(t, Request{Name: r.Host + "/nginx:1", ForceResolve: true}, "has no such image")
 }
 
+// Harbor and Amazon ECR serve a pull-through cache under a path.
+func TestUnqualifiedNamesUseThePrefixOfTheConfiguredRegistry(t *testing.T) {
+	r := registry.New(t)
+	img := func(user string) v1.Image { return registry.Image(t, v1.Config{User: user}, text(t, "x", user)) }
+	official := img("official")
+	digest, err := official.Digest()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Push("docker.io/library/nginx:1", official)
+	r.Push("docker.io/team/app:1", img("cached"))
+	r.Push("team/app:1", img("outside the prefix"))
+	r.RequireTokens(registry.Hosting{})
+
+	s := open(t, Config{Registry: "http://" + r.Host + "/docker.io"})
+	for text, user := range map[string]string{
+		"nginx:1": "official", "nginx@" + digest.String(): "official", "library/nginx:1": "official",
+		"team/app:1": "cached", r.Host + "/team/app:1": "outside the prefix",
+	} {
+		if got := s.mustPull(t, Request{Name: text}); got.Run.User != user {
+			t.Errorf("%s: got the image of %q, want %q", text, got.Run.User, user)
+		}
+	}
+	s.mustPull(t, s.pinnedRequest(t, "nginx:1"))
+	if found, err := s.Remove(t.Context(), "team/app:1"); !found || err != nil {
+		t.Errorf("Remove() = %v, %v, want the image found", found, err)
+	}
+}
+
 func TestBadNamesAndResponsesFail(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	s.expectPullError(t, Request{Name: "Up:per:case"}, `image name "Up:per:case"`)

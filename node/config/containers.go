@@ -115,7 +115,7 @@ func (c Config) ContainerEnvironment() (map[string]string, error) {
 // Images holds the settings for pulling and garbage-collecting container images.
 type Images struct {
 	_        struct{} `section:"Images and volumes"`
-	Registry string   `key:"docker_registry" kind:"url" unset:"https://index.docker.io" help:"default image registry: https://HOST, http://HOST, or a directory of docker save archives and OCI layouts"`
+	Registry string   `key:"docker_registry" kind:"url" unset:"https://index.docker.io" help:"default image registry: https://HOST[/PREFIX], http://HOST[/PREFIX], or a directory of docker save archives and OCI layouts"`
 	Insecure string   `key:"insecure_registries" list:"," unset:"none" example:"a:5000,b" help:"image registries that may use plain HTTP or an unverified certificate, such as {}, and private addresses allowed for a registry's token service or storage; loopback may always use HTTP"`
 	Auth     string   `key:"docker_config" kind:"jsonfile" unset:"none" help:"image registry credentials: the path of the file that docker login writes, or its JSON content"`
 	GC       string   `key:"image_gc_config" kind:"json" unset:"delete while less than 10 % of the disk is free" help:"policy for deleting unused images, as Mesos JSON or the path of a JSON file"`

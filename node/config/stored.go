@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/image/registryconfig"
 	"muster/node/agent/machine"
 	"muster/node/config/setting"
 	"muster/offers/mesos"
@@ -112,6 +113,11 @@ func ValidateStored(values map[string]string) error {
 	c, err := ParseStored(values)
 	if err != nil {
 		return err
+	}
+	if c.Images.Registry != "" { // a stored value is never a directory
+		if _, err := registryconfig.ParseMirror(c.Images.Registry); err != nil {
+			return fmt.Errorf("docker_registry: %w", err)
+		}
 	}
 	return errorOf(c.WithDefaults())
 }

@@ -24,6 +24,7 @@ func TestInvalidStoredValuesAreRejected(t *testing.T) {
 		"release_keys=":      "only on the node",
 		"allowed_devices=/f": "cannot refer", "privileged_roles=a//b": "privileged_roles",
 		"zone= file:///f": "cannot refer", "rate_limits=f": "cannot refer", "docker_config=/f": "cannot refer",
+		"docker_registry=https://m/Cache": "repository name", "docker_registry=https://u:p@m": "not a valid registry",
 		"docker_registry=/d": "cannot refer", "resources=" + disk: "cannot refer",
 	} {
 		key, text, _ := strings.Cut(pair, "=")

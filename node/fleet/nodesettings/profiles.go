@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func (f *Feature) serveList(*http.Request) (any, error) {
@@ -78,6 +80,9 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		if err := f.checkOpensAPI(p); err != nil {
 			return err
 		}
+		if err := f.checkMirrorPrefix(p); err != nil {
+			return err
+		}
 		if !feature.IsDryRun(r) {
 			if err := addSalts(r.Context(), tx, &p, old); err != nil {
 				return err
@@ -89,6 +94,17 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		return nil
 	})
 	return f.selection(p.Selector), err
+}
+
+// checkMirrorPrefix rejects a docker_registry with a path until the upgrade is finished, because a daemon of 0.7.0 does
+// not start with it.
+func (f *Feature) checkMirrorPrefix(p profile.Profile) error {
+	var finished bool
+	f.cfg.Terms.Read(func(s *registry.State) { finished = s.UpgradeFinished() })
+	if u, err := url.Parse(p.Values["docker_registry"]); err == nil && strings.Trim(u.Path, "/") != "" && !finished {
+		return fmt.Errorf("%w: docker_registry: a path is not available: %w", feature.ErrRefused, gate.ErrUnfinished)
+	}
+	return nil
 }
 
 // checkOpensAPI rejects a profile that would let other machines call an API without TLS.

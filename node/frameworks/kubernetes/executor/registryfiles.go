@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -170,18 +171,34 @@ func (r *registryFiles) caPath() string { return filepath.Join(r.dir, "_ca.pem")
 
 // hostsFile makes containerd try the pushed images first, then the mirror, and then the image's own registry.
 func (r *registryFiles) hostsFile(host string) string {
-	sources := []string{r.pushedURL, cmp.Or(r.mirrors[host], r.mirrors["*"])}
+	mirror, hasPrefix := apiRootOf(cmp.Or(r.mirrors[host], r.mirrors["*"]))
+	sources := []string{r.pushedURL, mirror}
 	if slices.Contains(r.settings.Insecure, host) {
 		sources = append(sources, "https://"+host, "http://"+host)
 	}
 	var text strings.Builder
 	text.WriteString(r.tlsOption("https://" + host))
 	for i, source := range sources {
-		if source != "" && !slices.Contains(sources[:i], source) {
-			fmt.Fprintf(&text, "[host.%q]\ncapabilities = [\"pull\", \"resolve\"]\n%s", source, r.tlsOption(source))
+		if source == "" || slices.Contains(sources[:i], source) {
+			continue
+		}
+		fmt.Fprintf(&text, "[host.%q]\ncapabilities = [\"pull\", \"resolve\"]\n%s", source, r.tlsOption(source))
+		if source == mirror && hasPrefix {
+			text.WriteString("override_path = true\n") // otherwise containerd appends /v2
 		}
 	}
 	return text.String()
+}
+
+// apiRootOf converts a mirror's URL with the path /PREFIX to one with /v2/PREFIX, and reports whether it did. A path
+// that ends in /v2 is already the API's root, as for a registry behind a reverse proxy.
+func apiRootOf(mirror string) (root string, hasPrefix bool) {
+	u, err := url.Parse(mirror)
+	if err != nil || registryconfig.PrefixOf(u) == "" || path.Base(u.Path) == "v2" {
+		return mirror, false
+	}
+	u.Path = "/v2/" + registryconfig.PrefixOf(u)
+	return u.String(), true
 }
 
 func (r *registryFiles) tlsOption(source string) string {

@@ -47,3 +47,20 @@ func TestCredentialsSurviveHelperFailureButNotRemoval(t *testing.T) {
 		t.Errorf("got %v, want only the account for a", got)
 	}
 }
+
+func TestMirrorPathIsAPrefixOfRepositories(t *testing.T) {
+	const capabilities = `capabilities = ["pull", "resolve"]` + "\n"
+	const prefixed = `[host."https://m/v2/cache"]` + "\n" + capabilities + "override_path = true\n"
+	for mirror, want := range map[string]string{
+		"https://m/cache":    prefixed,
+		"https://m/cache/":   prefixed,
+		"https://m/v2/cache": prefixed,
+		"https://m/":         `[host."https://m/"]` + "\n" + capabilities,
+		"https://m/proxy/v2": `[host."https://m/proxy/v2"]` + "\n" + capabilities,
+	} {
+		r := &registryFiles{mirrors: map[string]string{"docker.io": mirror}}
+		if got := r.hostsFile("docker.io"); got != want {
+			t.Errorf("%s: got %q, want %q", mirror, got, want)
+		}
+	}
+}
