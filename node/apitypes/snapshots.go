@@ -24,5 +24,6 @@ type SnapshotStatus struct {
 	SnapshotSchedule
 	Saved    time.Time `json:"saved,omitzero"`
 	Location string    `json:"location,omitempty"`
-	Error    string    `json:"error,omitempty"` // of the last attempt
+	Error    string    `json:"error,omitempty"`   // of the last attempt
+	Warning  string    `json:"warning,omitempty"` // why deleting old snapshots may free no space
 }

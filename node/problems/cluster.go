@@ -165,6 +165,9 @@ func (f *findings) checkCluster(s *Snapshot) {
 	if s.SnapshotError != "" {
 		f.add(SnapshotFailed, s.Name, s.SnapshotError)
 	}
+	if s.SnapshotWarning != "" {
+		f.add(SnapshotsRetained, s.Name, s.SnapshotWarning)
+	}
 	if s.SecretsLocked {
 		f.add(SecretsLocked, s.Name, "the leader lacks the key, so new tasks cannot get secrets and configs")
 	}

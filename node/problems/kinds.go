@@ -85,6 +85,7 @@ const (
 	CertificateExpiring Kind = "certificate_expiring"
 	SnapshotOverdue     Kind = "snapshot_overdue"
 	SnapshotFailed      Kind = "snapshot_failed"
+	SnapshotsRetained   Kind = "snapshots_retained"
 	NetworkDegraded     Kind = "network_degraded"
 	MachineChanged      Kind = "machine_changed"
 	IngressDegraded     Kind = "ingress_degraded"
@@ -256,6 +257,8 @@ var kinds = map[Kind]struct {
 		"replace tls_cert if it is set; otherwise see `muster node logs $` for why the renewal fails"},
 	SnapshotFailed: {Critical, "cluster", "snapshots", "A scheduled snapshot of cluster $ failed",
 		"check the bucket and the secret that `muster cluster snapshot schedule` shows; the leader keeps trying"},
+	SnapshotsRetained: {Warning, "cluster", "snapshots", "The bucket keeps the deleted snapshots of cluster $",
+		"add the rule to the bucket that `muster cluster snapshot schedule` shows; the next snapshot checks it"},
 	SnapshotOverdue: {Critical, "node", "snapshots", "A snapshot is overdue on $",
 		"see `muster node logs $`: snapshot_dir may be full, not writable, or on an unresponsive server"},
 	NetworkDegraded: {Warning, "node", "network", "Network problem on $",

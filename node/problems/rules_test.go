@@ -84,6 +84,7 @@ var ruleTests = [][2]string{
 		"volume_lost:a volume_orphaned:c volume_started_empty:b"},
 	{`'backups': [{'serviceId': 'a', 'keyError': 'x', 'sameDisk': true}]`, "backup_key_unusable:a backup_on_same_disk:a"},
 	{`'name': 'c', 'snapshotError': 'x'`, "snapshot_failed:c"},
+	{`'name': 'c', 'snapshotWarning': 'x'`, "snapshots_retained:c"},
 	{`'unreadyCopies': [{'service': 'a', 'obstacle': 'x', 'remedy': 'x'}], 'divergedCopies': [{'service': 'b', 'id': 'c'}]`,
 		"copy_diverged:b standby_not_ready:a"},
 	{`'repairedCopies': [{'service': 'a', 'id': 'c'}]`, "standby_repaired:a"},

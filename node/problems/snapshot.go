@@ -25,15 +25,16 @@ type Cluster struct {
 	Nodes         []Node
 	Reports       map[string]Report // by peer ID
 
-	WebhookErrors map[string]string // by name
-	SecretsLocked bool
-	SnapshotError string // why the last snapshot to S3 failed
-	Upgrade       Upgrade
-	Announcement  Announcement
-	Security      Security
-	Outage        Outage
-	Rewind        Rewind
-	Tokens        []Token
+	WebhookErrors   map[string]string // by name
+	SecretsLocked   bool
+	SnapshotError   string // why the last snapshot to S3 failed
+	SnapshotWarning string // why deleting old snapshots from S3 may free no space
+	Upgrade         Upgrade
+	Announcement    Announcement
+	Security        Security
+	Outage          Outage
+	Rewind          Rewind
+	Tokens          []Token
 
 	UnappliedSettings []UnappliedSettings
 	RolloutFailures   []RolloutFailure

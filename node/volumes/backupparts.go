@@ -67,6 +67,9 @@ func (c *call) finishBackup(ctx context.Context, to *place, first backups.Backup
 	if to.Scheduled { // last, because references keep an archive
 		warning = errors.Join(warning, to.prune(ctx, first))
 	}
+	if bucket, ok := to.storage.(bucketStorage); ok {
+		warning = errors.Join(warning, bucket.CheckVersionsExpire(ctx))
+	}
 	return warning, nil
 }
 

@@ -3,7 +3,9 @@ package volumes
 import (
 	"crypto/rand"
 	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"muster/node/volumes/backups"
 	"muster/node/volumes/s3/s3test"
@@ -43,5 +45,32 @@ func TestUnrestorableArchiveIsNotUploaded(t *testing.T) {
 	expectFailure(t, err, "not a backup")
 	if stored := server.Objects(); len(stored) > 0 {
 		t.Errorf("the bucket has %q", stored)
+	}
+}
+
+func TestRetentionWarnsIfTheBucketKeepsDeletedBackups(t *testing.T) {
+	const expiry = "<Status>Enabled</Status>" +
+		"<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
+	n := newTestNode(t)
+	server := s3test.Start(t)
+	store := bucketOn(server)
+	store.Scheduled = true
+	store.Keep = 1
+	p, err := n.openPlace(store, true)
+	check(t, err)
+	defer p.Close()
+	request := wire.Request{Operation: wire.Backup, Service: "/db", Store: store}
+	first, err := n.call("old", request, nil)
+	check(t, err)
+	expired := backups.Backup{Service: "/db", Time: time.Unix(1, 0), Lineage: first.Lineage}
+
+	for _, rules := range [][]string{nil, {expiry}} {
+		server.EnableVersioning(rules...)
+		check(t, p.Put(t.Context(), expired.Name(), nil, writeBytes([]byte("expired"))))
+		result, err := n.call("old", request, nil)
+		check(t, err)
+		if warns := strings.Contains(result.Warning, "NoncurrentVersionExpiration"); warns != (rules == nil) {
+			t.Errorf("with the rules %q: got the warning %q", rules, result.Warning)
+		}
 	}
 }

@@ -93,5 +93,8 @@ func printStatus(out *output.Printer, s apitypes.SnapshotStatus) {
 	if s.Error != "" {
 		out.Line("FAILED: %s", s.Error)
 	}
+	if s.Warning != "" {
+		out.Line("Warning: %s", s.Warning)
+	}
 	out.Line("A restore needs the key file, the S3 credentials, and the key from:  muster secret key export FILE")
 }

@@ -125,6 +125,10 @@ func (f *Feature) prune(ctx context.Context, b *bucket) error {
 	if err != nil {
 		return fmt.Errorf("delete old snapshots: %w", err)
 	}
+	b.status.Warning = ""
+	if err := b.CheckVersionsExpire(ctx); err != nil {
+		b.status.Warning = err.Error()
+	}
 	return nil
 }
 

@@ -72,10 +72,11 @@ func (f *Feature) Lead(t *feature.Term) {
 	t.Go(f.run)
 }
 
-// Observe reports a failed snapshot.
+// Observe reports a failed snapshot, and a bucket that keeps deleted ones.
 func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 	status, err := f.status()
 	into.SnapshotError = status.Error
+	into.SnapshotWarning = status.Warning
 	return err
 }
 

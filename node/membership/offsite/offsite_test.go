@@ -52,9 +52,13 @@ func TestScheduleNeedsAWorkingStoreAndPrunesOnlyItsOwnSnapshots(t *testing.T) {
 		t.Errorf("got %d objects during a recovery, want 3", len(store.Objects()))
 	}
 	recovering = false
+	store.EnableVersioning()
 	expect(errors.Join(f.withBucket(ctx, &saved, f.prune), f.withBucket(ctx, &found, findLatest)), "<nil>")
 	if len(store.Objects()) != 2 || found.Location != saved.Location {
 		t.Errorf("got %d objects and the latest snapshot %s, want 2 and %s", len(store.Objects()), found.Location, saved.Location)
+	}
+	if !strings.Contains(saved.Warning, "NoncurrentVersionExpiration") {
+		t.Errorf("got the warning %q for a versioned bucket", saved.Warning)
 	}
 	for location, want := range map[string]string{
 		saved.Location: "<nil>", s.To: "several clusters", "s3://bucket/" + foreign: "not encrypted", "s3://bucket": "no snapshot",

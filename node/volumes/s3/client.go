@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"muster/isolate/egress"
@@ -23,6 +24,8 @@ type Bucket struct {
 	client    *s3client.Client
 	transport *http.Transport
 	retry     time.Duration // delay before the first retry
+
+	retainedKey atomic.Pointer[string] // an object whose data a versioned bucket has kept after Delete
 }
 
 // Open returns a client. The settings are lines of the form NAME=value, with the names of the AWS environment
@@ -71,36 +74,35 @@ func (b *Bucket) backoff(retries int) s3client.Backoff {
 	return s3client.Backoff{InitialDelay: b.retry, Retries: retries}
 }
 
-// call sends a request, and decodes the response into result, which may be nil. It returns the ETag.
-func (b *Bucket) call(ctx context.Context, retries int, r request, result document) (etag string, err error) {
+// call sends a request, and decodes the response into result, which may be nil. It returns the headers.
+func (b *Bucket) call(ctx context.Context, retries int, r request, result document) (header http.Header, err error) {
 	err = b.backoff(retries).Retry(ctx, func() (err error) {
-		etag, err = b.callOnce(ctx, r, result)
+		header, err = b.callOnce(ctx, r, result)
 		return err
 	})
-	return etag, err
+	return header, err
 }
 
-func (b *Bucket) callOnce(ctx context.Context, r request, result document) (string, error) {
+func (b *Bucket) callOnce(ctx context.Context, r request, result document) (http.Header, error) {
 	response, err := b.client.Send(ctx, r)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, 8<<20))
 	if failure := (&Error{Status: response.StatusCode}); xml.Unmarshal(body, failure) == nil {
-		return "", failure // CompleteMultipartUpload can fail after it has sent the status 200
+		return nil, failure // CompleteMultipartUpload can fail after it has sent the status 200
 	}
 	if err == nil && result != nil {
 		reflect.ValueOf(result).Elem().SetZero() // an earlier attempt may have filled in a part
 		if xml.Unmarshal(body, result) != nil || !result.complete() {
-			return "", incomplete(response.StatusCode)
+			return nil, incomplete(response.StatusCode)
 		}
 	}
-	etag := response.Header.Get("ETag")
-	if err == nil && r.Method == http.MethodPut && etag == "" {
-		return "", incomplete(response.StatusCode)
+	if err == nil && r.Method == http.MethodPut && response.Header.Get("ETag") == "" {
+		return nil, incomplete(response.StatusCode)
 	}
-	return etag, err
+	return response.Header, err
 }
 
 func incomplete(status int) error {

@@ -7,12 +7,16 @@ import (
 	"net/url"
 )
 
-// Delete deletes an object, if it exists.
+// Delete deletes an object, if it exists. A versioned bucket only hides it; see CheckVersionsExpire.
 func (b *Bucket) Delete(ctx context.Context, key string) error {
-	_, err := b.call(ctx, fewRetries, request{Method: http.MethodDelete, Key: key}, nil)
+	header, err := b.call(ctx, fewRetries, request{Method: http.MethodDelete, Key: key}, nil)
 	// Unlike S3, Google Cloud Storage reports a missing object, as it does for the retry after a lost response.
 	if failure, responded := errors.AsType[*Error](err); responded && failure.Code == "NoSuchKey" {
 		return nil
+	}
+	// While versioning is suspended, the marker has the version "null", and replaces the data.
+	if header.Get("X-Amz-Delete-Marker") == "true" && header.Get("X-Amz-Version-Id") != "null" {
+		b.retainedKey.Store(&key)
 	}
 	return err
 }

@@ -69,7 +69,7 @@ func (u *upload) serverComputesMD5(ctx context.Context) bool {
 	wrong := md5.Sum([]byte("other content"))
 	probe.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(wrong[:]))
 
-	etag, err := u.callOnce(ctx, probe, nil)
+	header, err := u.callOnce(ctx, probe, nil)
 	if err != nil {
 		failure, responded := errors.AsType[*Error](err)
 		return responded && failure.IsDigestMismatch()
@@ -77,7 +77,7 @@ func (u *upload) serverComputesMD5(ctx context.Context) bool {
 
 	// The credentials need not allow deletions. The next probe then replaces this one.
 	_ = u.Delete(ctx, probe.Key)
-	return isETag(etag, fmt.Sprintf("%x", md5.Sum(probe.Body)))
+	return isETag(header.Get("ETag"), fmt.Sprintf("%x", md5.Sum(probe.Body)))
 }
 
 // canReadLastByte checks the object's size, and that a restore would be allowed to read and decrypt it.

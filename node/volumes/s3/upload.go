@@ -98,11 +98,11 @@ func (u *upload) sendParts(ctx context.Context) (parts []part, err error) {
 	for number := 1; u.part.Len() > 0; number++ {
 		r := u.request(http.MethodPut, u.part.Bytes())
 		r.Query.Set("partNumber", strconv.Itoa(number))
-		etag, err := u.call(ctx, manyRetries, r, nil)
+		header, err := u.call(ctx, manyRetries, r, nil)
 		if err != nil {
 			return nil, fmt.Errorf("upload part %d: %w", number, err)
 		}
-		parts = append(parts, part{number, etag})
+		parts = append(parts, part{number, header.Get("ETag")})
 		if err := u.readPart(); err != nil {
 			return nil, err
 		}

@@ -29,6 +29,9 @@ type Server struct {
 	objects map[string][]byte
 	etags   map[string]string
 	parts   map[string][][]byte // of the multipart upload to each key
+
+	versioned      bool
+	lifecycleRules []string
 }
 
 // Start runs a Server until the test ends.
@@ -73,7 +76,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodDelete && r.URL.Query().Has("uploadId"):
 		delete(s.parts, key)
 	case r.Method == http.MethodDelete && s.objects[key] != nil:
-		delete(s.objects, key)
+		s.delete(w, key)
+	case r.URL.Query().Has("lifecycle"):
+		s.getLifecycle(w)
 	case key == "":
 		fmt.Fprint(w, "<ListBucketResult>")
 		for _, key := range slices.Sorted(maps.Keys(s.objects)) {
