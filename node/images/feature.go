@@ -108,6 +108,7 @@ type Feature struct {
 	leases    leases
 	permits   permits
 	uploads   groupUploads
+	pushes    pushPins
 	transfers *transfer.Transfers // nil if this node has no image store
 	holder    *Holder             // nil if this node has no image store
 

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"strconv"
+	"syscall"
 
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
@@ -28,12 +29,16 @@ func (f *Feature) planUpload(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return &feature.Error{Status: http.StatusServiceUnavailable, Err: err}
 	}
-	blobs, present := f.cfg.Cache.Blobs(), make([]int64, len(refs))
-	for i, ref := range refs {
-		ref.Scope = blob.PushedScope
-		if err := ref.Check(); err != nil {
+	for i := range refs {
+		refs[i].Scope = blob.PushedScope
+		if err := refs[i].Check(); err != nil {
 			return &feature.Error{Status: http.StatusBadRequest, Err: err}
 		}
+	}
+
+	blobs, present := f.cfg.Cache.Blobs(), make([]int64, len(refs))
+	f.pushes.begin(blobs, group, refs) // first, so that the response stays true
+	for i, ref := range refs {
 		// A partial blob needs at least one more chunk, which verifies it.
 		present[i] = min(blobs.StoredBytes(ref), max(ref.Size-1, 0))
 		if blobs.Has(ref.Key()) || len(HoldersOf(ref, existing)) > 0 {
@@ -72,7 +77,8 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return &feature.Error{Status: http.StatusBadRequest, Err: err}
 	}
-	store, ctx := f.cfg.Cache, r.Context()
+	store, ctx, group := f.cfg.Cache, r.Context(), f.callerGroup(r)
+	f.pushes.extend(group, ref)
 	defer store.Blobs().Pin(ref)()
 	err = store.Blobs().Fetch(ctx, ref, func(d *blob.Download) error {
 		if offset > d.Offset() {
@@ -90,6 +96,10 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 		}
 		return err
 	})
+	if errors.Is(err, syscall.ENOSPC) {
+		f.pushes.release(group, ref) // the push has failed, and tasks may need the space
+		return feature.Errorf(http.StatusInsufficientStorage, "the disk of node %s is full: %w", f.cfg.Node, err)
+	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, body)
 	}
@@ -127,6 +137,7 @@ func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 	}
 	return streamEvents(w, r, progressInterval, func(ctx context.Context, _ func(done, total int64)) (string, error) {
 		group := f.callerGroup(r)
+		f.pushes.extend(group, manifest)
 		existing, err := f.listForGroup(ctx, group)
 		if err == nil { // before the manifest is read, because errors name its blobs
 			err = f.checkPossession(group, existing, manifest)
@@ -141,6 +152,9 @@ func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 			img.ShortName = r.URL.Query().Get("shortName") == "true"
 			return f.put(ctx, img, r)
 		})
+		if err == nil { // the blobs are held now
+			f.pushes.release(group, manifest)
+		}
 		return img.ID, err
 	})
 }
