@@ -39,21 +39,39 @@ type matrixCluster struct {
 func startMatrixCluster(t *testing.T) *matrixCluster {
 	c := &matrixCluster{thief: map[string]*attacker{}}
 	c.testLeader = startSecuredCluster(t, nil, func(m *Machine) { m.Images = newImageStore(t) })
-	c.tokens = map[string]string{"anonymous": "", "admin": c.adminToken}
-	for name, grant := range userGrants {
-		var issued users.IssuedToken
-		response := c.asAdmin(fmt.Sprintf(`POST %s {"name":%q,"role":%s}`, users.Path, name, grant))
-		if err := json.Unmarshal([]byte(response), &issued); err != nil {
-			t.Fatal(err)
-		}
-		c.tokens[name] = issued.Token
-	}
+	c.addUsers()
 	data := base64.StdEncoding.EncodeToString([]byte(confidential))
 	c.asAdmin(`PUT /muster/v1/secrets/bank/password {"files":[{"data":"` + data + `"}]}`)
 	c.asAdmin(`PUT /muster/v1/configs/bank/settings {"files":[{"data":"` + data + `"}]}`)
 	c.asAdmin(fmt.Sprintf(`POST /v2/apps {"id":"/bank/db","cmd":%q,"labels":{"KEY":%[1]q},"cpus":0.1,"mem":32}`, confidential))
 	eventually(t, "the service to run", func() bool { return strings.Contains(c.asAdmin("GET /tasks"), "TASK_RUNNING") })
 
+	c.addWorker()
+	for _, role := range []string{registry.RoleWorker, registry.RoleGateway, registry.RoleVoter} {
+		c.thief[role] = c.joinAttacker(role)
+		eventually(t, "the peer to discover the worker", func() bool {
+			_, known := c.thief[role].Directory().Node(c.worker.mesh.ID())
+			return known
+		})
+	}
+	return c
+}
+
+// addUsers adds the users of userGrants.
+func (c *matrixCluster) addUsers() {
+	c.tokens = map[string]string{"anonymous": "", "admin": c.adminToken}
+	for name, grant := range userGrants {
+		var issued users.IssuedToken
+		response := c.asAdmin(fmt.Sprintf(`POST %s {"name":%q,"role":%s}`, users.Path, name, grant))
+		if err := json.Unmarshal([]byte(response), &issued); err != nil {
+			c.t.Fatal(err)
+		}
+		c.tokens[name] = issued.Token
+	}
+}
+
+func (c *matrixCluster) addWorker() {
+	t := c.t
 	c.worker = newMember(t, "two", registry.RoleWorker)
 	token, err := c.admin.NewToken(t.Context(), membership.TokenRequest{Role: registry.RoleWorker})
 	if err == nil {
@@ -67,14 +85,6 @@ func startMatrixCluster(t *testing.T) *matrixCluster {
 	eventually(t, "the worker to register", func() bool {
 		return c.worker.auth.Users.Table().HasUsers() && c.worker.agentID.Load() != ""
 	})
-	for _, role := range []string{registry.RoleWorker, registry.RoleGateway, registry.RoleVoter} {
-		c.thief[role] = c.joinAttacker(role)
-		eventually(t, "the peer to discover the worker", func() bool {
-			_, known := c.thief[role].Directory().Node(c.worker.mesh.ID())
-			return known
-		})
-	}
-	return c
 }
 
 func newImageStore(t *testing.T) *image.Store {

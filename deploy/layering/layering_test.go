@@ -42,6 +42,7 @@ var mayImport = map[string][]string{
 	"offers/extension/pool":       {"offers/acl", "offers/mesos"},
 	"offers/extension/privilege":  {"offers/mesos", "offers/resource"},
 	"offers/acl":                  {"offers/mesos"},
+	"offers/acl/mask":             {"offers/acl", "offers/extension/composelabel", "offers/mesos"},
 	"offers/operation":            {"offers/mesos", "offers/resource"},
 	"offers/protocol":             {"offers/mesos"},
 	"offers/registry":             {"offers/acl", "offers/lib/recent", "offers/mesos", "offers/resource"},
@@ -254,7 +255,7 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/apierror":              {"node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/services"},
 	"node/frameworks/builtin":               {"node/users", "node/apitypes", "node/replacement", "offers/extension/tasklabel", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
-	"node/frameworks/definition":            {"offers/extension/tasklabel", "offers/extension/generation", "offers/tenant", "offers/extension/composelabel", "offers/extension/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
+	"node/frameworks/definition":            {"offers/acl/mask", "offers/extension/tasklabel", "offers/extension/generation", "offers/tenant", "offers/extension/composelabel", "offers/extension/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/reach":                 {"node/frameworks/definition", "node/frameworks/placement", "offers/mesos", "offers/extension/pool"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/lib/elements", "node/frameworks/definition", "offers/mesos"},

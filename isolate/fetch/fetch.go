@@ -325,6 +325,6 @@ func (j *job) store(ctx context.Context, it item, from content) (err error) {
 	if err = errors.Join(err, to.Close()); err != nil {
 		return errors.Join(err, j.sandbox.Remove(it.name))
 	}
-	j.logf("Fetched '%s' to '%s'", it.redacted, redactQueries(it.name))
+	j.logf("Fetched '%s' to '%s'", it.redacted, redactURLs(it.name))
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // item is a parsed URI to fetch.
 type item struct {
 	uri      *mesos.CommandInfo_URI
-	redacted string   // the URI without its password and query, for logs and errors
+	redacted string   // the URI without its credentials and query, for logs and errors
 	remote   *url.URL // nil for a local file
 	local    string   // absolute host path of a local file
 	key      string   // the URI without its checksum; identifies the content
@@ -88,28 +88,30 @@ func brokenUserinfo(text string) bool {
 // query matches the query of a URL, or of a file name that was derived from one, within a message.
 var query = regexp.MustCompile(`\?[^\s"']*[^\s"':]`)
 
-// redactQueries removes the queries from a text, because they may hold signatures and tokens.
-func redactQueries(text string) string { return query.ReplaceAllString(text, "?xxxxx") }
+// userinfo matches the user name and password of a URL within a message. A token often takes the place of the name.
+var userinfo = regexp.MustCompile(`://[^/\s"]*@`)
 
-// redactedError hides the queries that an HTTP client or a file name has put into an error, also after a redirect.
+// redactURLs removes the credentials and the queries from a text, because viewers can read logs and errors.
+func redactURLs(text string) string {
+	return query.ReplaceAllString(userinfo.ReplaceAllString(text, "://xxxxx@"), "?xxxxx")
+}
+
+// redactedError hides the credentials and queries that an HTTP client or a file name has put into an error.
 type redactedError struct{ error }
 
-func (e redactedError) Error() string { return redactQueries(e.error.Error()) }
+func (e redactedError) Error() string { return redactURLs(e.error.Error()) }
 func (e redactedError) Unwrap() error { return e.error }
 
-// redact returns a URI without its password or query, even if the URI is not valid.
+// redact returns a URI without its credentials or query, even if the URI is not valid.
 func redact(text string) string {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	if !isURL {
 		return text
 	}
-	origin, path := splitAuthority(text)
 	if brokenUserinfo(text) {
 		text = scheme + "://xxxxx" + rest[strings.LastIndex(rest, "@"):]
-	} else if u, err := url.Parse(origin); err == nil && u.User != nil {
-		text = u.Redacted() + path
 	}
-	return redactQueries(text)
+	return redactURLs(text)
 }
 
 // cutChecksum splits a checksum fragment, such as #sha256=<64 hex digits>, off a URI. Any other fragment stays in the

@@ -32,7 +32,8 @@ func TestPasswordsOfInvalidURLsStayHidden(t *testing.T) {
 		}
 	}
 	for text, shown := range map[string]string{
-		"https://u:hush@h/100%": "https://u:xxxxx@h/100%", "http://h:80/@scope/f": "http://h:80/@scope/f",
+		"https://u:hush@h/100%": "https://xxxxx@h/100%", "http://h:80/@scope/f": "http://h:80/@scope/f",
+		"https://token@h/f": "https://xxxxx@h/f", "https://token:x-oauth-basic@h/f": "https://xxxxx@h/f",
 	} {
 		if got := redact(text); got != shown {
 			t.Errorf("redact(%s) = %s, want %s", text, got, shown)

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/feature"
 	"muster/offers/acl"
+	"muster/offers/acl/mask"
 	"muster/offers/mesos"
 	"muster/offers/view"
 )
@@ -59,20 +60,26 @@ func ExecutorUser(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) string {
 	return cmp.Or(e.GetCommand().GetUser(), f.GetUser())
 }
 
-// Unrestricted reports whether the caller may view everything.
+// Unrestricted reports whether the caller may view all objects.
 func (s Visibility) Unrestricted() bool {
 	return !slices.ContainsFunc([]acl.Action{acl.ViewFlags, acl.ViewFrameworks, acl.ViewTasks, acl.ViewExecutors}, func(do acl.Action) bool {
 		return !s.rules.AllowsAll(s.who, do)
 	})
 }
 
-// Filter returns v filtered to the objects that the caller may view.
+// Masked reports whether the caller gets masked tasks and executors. That is independent of Unrestricted.
+func (s Visibility) Masked() bool { return mask.Applies(s.rules, s.who) }
+
+// Filter returns v filtered to the objects that the caller may view, and masked if necessary.
 func (s Visibility) Filter(v *view.View) *view.View {
-	if s.Unrestricted() {
-		return v
+	if !s.Unrestricted() {
+		v = v.Filter(s)
 	}
-	if v = v.Filter(s); s.LimitedToGroup() {
-		return v.HideReservations(s.HidesReservation)
+	if s.LimitedToGroup() {
+		v = v.HideReservations(s.HidesReservation)
+	}
+	if s.Masked() {
+		v = v.Masked()
 	}
 	return v
 }

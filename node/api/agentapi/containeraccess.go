@@ -10,13 +10,17 @@ import (
 	"muster/node/feature"
 	"muster/node/users/auth"
 	"muster/offers/acl"
+	"muster/offers/acl/mask"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
 	"muster/offers/view"
 )
 
-// visibleAgent returns the agent's state filtered to the objects that the caller may view.
+// visibleAgent returns the agent's state filtered to the objects that the caller may view, and masked if necessary.
 func visibleAgent(see api.Visibility, a *state.Agent) *state.Agent {
+	if see.Masked() {
+		a = maskedAgent(a)
+	}
 	if see.Unrestricted() {
 		return a
 	}
@@ -30,6 +34,34 @@ func visibleAgent(see api.Visibility, a *state.Agent) *state.Agent {
 	executor := func(e *state.Executor) bool { return !see.Framework(e.Framework) || !see.Executor(e.Framework, e.Info) }
 	out.Executors, out.CompletedExecutors = slices.DeleteFunc(slices.Clone(a.Executors), executor), slices.DeleteFunc(slices.Clone(a.CompletedExecutors), executor)
 	return &out
+}
+
+// maskedAgent returns a copy of the agent's state with masked tasks and executors.
+func maskedAgent(a *state.Agent) *state.Agent {
+	out := *a
+	out.Tasks, out.Completed = maskedTasks(a.Tasks), maskedTasks(a.Completed)
+	out.Executors, out.CompletedExecutors = maskedExecutors(a.Executors), maskedExecutors(a.CompletedExecutors)
+	return &out
+}
+
+func maskedTasks(tasks []*state.Task) (out []*state.Task) {
+	for _, t := range tasks {
+		c := *t
+		c.Task = mask.Task(t.Task)
+		c.Executor = mask.Executor(t.Executor)
+		c.Info = &mesos.TaskInfo{Command: mask.Command(t.Info.GetCommand().Told())} // responses show no other field
+		out = append(out, &c)
+	}
+	return out
+}
+
+func maskedExecutors(executors []*state.Executor) (out []*state.Executor) {
+	for _, e := range executors {
+		c := *e
+		c.Info = mask.Executor(e.Info)
+		out = append(out, &c)
+	}
+	return out
 }
 
 // visibleContainers returns the agent's state filtered to the containers that the caller may view.

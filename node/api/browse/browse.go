@@ -18,6 +18,7 @@ import (
 	"muster/node/feature"
 	"muster/node/gateway"
 	"muster/offers/acl"
+	"muster/offers/acl/mask"
 	"muster/offers/mesos"
 	"muster/offers/view"
 )
@@ -218,6 +219,12 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 			}
 			return f == nil || !c.sees(acl.ViewTasks, t.GetUser())
 		})
+	}
+	if mask.Applies(b.cfg.ACLs, principal) {
+		c.awaited = slices.Clone(c.awaited)
+		for i, t := range c.awaited {
+			c.awaited[i] = mask.Task(t)
+		}
 	}
 	kept.begin()
 	if time.Since(b.membersUpdated) > keepMembers {

@@ -24,6 +24,7 @@ import (
 	"muster/node/api"
 	"muster/node/feature"
 	"muster/offers/acl"
+	"muster/offers/acl/mask"
 	"muster/offers/mesos"
 )
 
@@ -163,11 +164,15 @@ func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 	slices.Sort(names)
 	base := strings.TrimSuffix(name, "/")
 	who := owners{map[uint32]string{}, map[uint32]string{}}
+	masked := mask.Applies(f.rules, f.principal)
 	var infos []*mesos.FileInfo
 	for _, n := range names {
 		var st unix.Stat_t
 		if unix.Fstatat(int(dir.Fd()), n, &st, unix.AT_SYMLINK_NOFOLLOW) != nil {
 			continue // the entry was removed concurrently
+		}
+		if masked {
+			n = mask.FileName(n)
 		}
 		infos = append(infos, fileInfo(base+"/"+n, &st, who))
 	}

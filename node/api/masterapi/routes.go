@@ -150,8 +150,10 @@ func (m *masterAPI) encodeView(r *http.Request, kind string, write func(*encode.
 	if _, err := snapshot(ctx, m.views); err != nil {
 		return nil, nil, err
 	}
-	if !m.cfg.Visibility(r).Unrestricted() {
+	if see := m.cfg.Visibility(r); !see.Unrestricted() {
 		kind = ""
+	} else if kind != "" && see.Masked() {
+		kind += " masked" // requests of one kind share their response
 	}
 	return m.answers.Build(ctx, kind, func(e *encode.Cache) ([][]byte, error) {
 		v, err := snapshot(ctx, m.views)

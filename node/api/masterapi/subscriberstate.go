@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
+	"muster/offers/acl/mask"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
@@ -168,6 +169,9 @@ func (s *subscriberState) task(t *mesos.Task, status *mesos.TaskStatus) []*maste
 	old, known := s.tasks[key]
 	s.tasks[key] = t.GetState()
 	if !known {
+		if s.Masked() {
+			t = mask.Task(t)
+		}
 		return []*master.Event{{Type: master.Event_TASK_ADDED.Enum(), TaskAdded: &master.Event_TaskAdded{Task: t}}}
 	}
 	if n := len(t.GetStatuses()); status == nil && n > 0 && old != t.GetState() {

@@ -18,6 +18,9 @@ const (
 	Retries     = "muster.compose.retries"
 	DependsOn   = "muster.compose.depends-on" // comma-separated IDs of services
 
+	PostStart = "muster.compose.post_start" // hooks as JSON, with their environment variables
+	PreStop   = "muster.compose.pre_stop"   // likewise
+
 	NetworkOf     = "muster.compose.network-of"     // the last segment of a service's ID
 	NetworkShared = "muster.compose.network-shared" // "true" if other services may name this one in NetworkOf
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"muster/offers/extension/composelabel"
 )
 
 // The kinds of hooks, named after their keys.
@@ -13,7 +15,8 @@ const (
 	PreStop   = "pre_stop"
 )
 
-const hookLabelPrefix = "muster.compose."
+// hookLabels has the key of the label for each kind of hook.
+var hookLabels = map[string]string{PostStart: composelabel.PostStart, PreStop: composelabel.PreStop}
 
 // Hook is a command that the CLI runs in a service's containers.
 type Hook struct {
@@ -25,14 +28,14 @@ type Hook struct {
 
 // DeployedHooks returns the hooks of one kind from a service's labels.
 func DeployedHooks(labels map[string]string, kind string) (hooks []Hook, err error) {
-	if text := labels[hookLabelPrefix+kind]; text != "" {
+	if text := labels[hookLabels[kind]]; text != "" {
 		err = json.Unmarshal([]byte(text), &hooks)
 	}
 	return hooks, err
 }
 
 // HasHooks reports whether a unit has hooks of one kind.
-func (u *Unit) HasHooks(kind string) bool { return len(u.label(hookLabelPrefix+kind)) > 0 }
+func (u *Unit) HasHooks(kind string) bool { return len(u.label(hookLabels[kind])) > 0 }
 
 // takeHooks stores hooks in a label, because stop and down work without the file.
 func (s *service) takeHooks(kind string, list []types.ServiceHook) {
@@ -52,5 +55,5 @@ func (s *service) takeHooks(kind string, list []types.ServiceHook) {
 		hooks = append(hooks, Hook{Command: h.Command, User: h.User, Dir: h.WorkingDir, Env: env})
 	}
 	text, _ := json.Marshal(hooks) // cannot fail for strings
-	s.labels[hookLabelPrefix+kind] = string(text)
+	s.labels[hookLabels[kind]] = string(text)
 }

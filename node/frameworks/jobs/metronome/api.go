@@ -22,6 +22,7 @@ import (
 	"muster/node/frameworks/runner"
 	"muster/node/lib/elements"
 	"muster/offers/acl"
+	"muster/offers/acl/mask"
 	"muster/offers/tenant"
 )
 
@@ -50,6 +51,7 @@ type Config struct {
 
 // ACLs authorizes callers. *acl.Rules implements it.
 type ACLs interface {
+	mask.Rules
 	AuthorizeChange(principal, change, user string) error
 	Grant(principal string) (g acl.Grant, isUser bool)
 }

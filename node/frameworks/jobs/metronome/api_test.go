@@ -51,6 +51,8 @@ func (f *fixture) AuthorizeChange(_, change, user string) error {
 
 func (f *fixture) Grant(string) (acl.Grant, bool) { return f.grant, true }
 
+func (f *fixture) AllowsSome(string, acl.Action) bool { return f.grant.Role != acl.Viewer }
+
 func (f *fixture) Do(_ context.Context, do func(*jobs.Scheduler, time.Time) error) error {
 	return do(f.scheduler, time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC))
 }

@@ -98,7 +98,7 @@ func (r *request) respondWithJob(code int, id string) (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	return code, newJobView(v, r.embeds()), nil
+	return code, r.newJobView(v, r.embeds()), nil
 }
 
 // embeds returns the values of the embed parameter, which may be repeated or separated by commas.
@@ -155,7 +155,7 @@ func deleteJob(r *request) (int, any, error) {
 func listJobs(r *request) (int, any, error) {
 	views, embeds := []jobView{}, r.embeds()
 	for _, v := range r.visibleJobs() {
-		views = append(views, newJobView(v, embeds))
+		views = append(views, r.newJobView(v, embeds))
 	}
 	return http.StatusOK, views, nil
 }
@@ -164,7 +164,7 @@ func showJob(r *request) (int, any, error) { return r.respondWithJob(http.Status
 
 func listRuns(r *request) (int, any, error) {
 	v, err := r.scheduler.Job(r.jobID())
-	return http.StatusOK, newRunViews(v.Runs), err
+	return http.StatusOK, r.newRunViews(v.Runs), err
 }
 
 func startRun(r *request) (int, any, error) {
@@ -180,7 +180,7 @@ func startRun(r *request) (int, any, error) {
 		return 0, nil, err
 	}
 	run, err := r.scheduler.Start(r.now, r.jobID(), parameters)
-	return http.StatusCreated, newRunView(run), err
+	return http.StatusCreated, r.newRunView(run), err
 }
 
 func retryRun(r *request) (int, any, error) {
@@ -198,7 +198,7 @@ func retryRun(r *request) (int, any, error) {
 		return 0, nil, err
 	}
 	run, err := r.scheduler.Retry(r.now, r.jobID(), past.ID)
-	return http.StatusCreated, newRunView(run), err
+	return http.StatusCreated, r.newRunView(run), err
 }
 
 func showRun(r *request) (int, any, error) {
@@ -207,7 +207,7 @@ func showRun(r *request) (int, any, error) {
 		read = r.scheduler.Progress
 	}
 	run, err := read(r.jobID(), r.PathValue("run"))
-	v := newRunView(run)
+	v := r.newRunView(run)
 	v.StopWaiting = run.Obstacle.Final()
 	return http.StatusOK, v, err
 }

@@ -112,7 +112,7 @@ func showSummary(r *request) (int, any, error) {
 		Version   int     `json:"version"`
 		MayChange bool    `json:"mayChange"` // the caller is authorized to change the job
 	}{
-		summaryOf(v), newJobView(v, []string{"activeRuns", "history"}), r.scheduler.Versions(v.ID)[0].Number,
+		summaryOf(v), r.newJobView(v, []string{"activeRuns", "history"}), r.scheduler.Versions(v.ID)[0].Number,
 		r.authorize(v.Job) == nil,
 	}, nil
 }

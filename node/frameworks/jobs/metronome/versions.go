@@ -192,7 +192,7 @@ func showDefinitionText(r *request) (int, any, error) {
 	}
 	for _, v := range r.scheduler.Versions(id) {
 		if number == "" || number == strconv.Itoa(v.Number) {
-			text, err := file{v.Job, v.Schedules}.text(r)
+			text, err := file{r.shownJob(v.Job), v.Schedules}.text(r)
 			return http.StatusOK, map[string]any{"number": v.Number, "version": versionName(v), "text": text}, err
 		}
 	}

@@ -94,10 +94,10 @@ type taskView struct {
 	Agent     string `json:"agentId"`
 }
 
-func newJobView(v jobs.View, embeds []string) jobView {
-	out := jobView{Job: v.Job, Schedules: newScheduleViews(v), Problem: v.Problem, Pending: v.Pending}
+func (r *request) newJobView(v jobs.View, embeds []string) jobView {
+	out := jobView{Job: r.shownJob(v.Job), Schedules: newScheduleViews(v), Problem: v.Problem, Pending: v.Pending}
 	if slices.Contains(embeds, "activeRuns") {
-		all := newRunViews(v.Runs)
+		all := r.newRunViews(v.Runs)
 		out.ActiveRuns = &all
 	}
 	h := v.History
@@ -108,23 +108,23 @@ func newJobView(v jobs.View, embeds []string) jobView {
 		out.Summary = &summary
 	}
 	if slices.Contains(embeds, "history") {
-		succeeded, failed := newFinishedViews(h.Runs, jobs.Success), newFinishedViews(h.Runs, jobs.Failed)
+		succeeded, failed := r.newFinishedViews(h.Runs, jobs.Success), r.newFinishedViews(h.Runs, jobs.Failed)
 		out.History = &historyView{summary, succeeded, failed}
 	}
 	return out
 }
 
 // newFinishedViews returns views of the finished runs that have the given result, newest first.
-func newFinishedViews(all []*jobs.Run, result string) []finishedView {
+func (r *request) newFinishedViews(all []*jobs.Run, result string) []finishedView {
 	out := []finishedView{}
 	for i := len(all) - 1; i >= 0; i-- {
-		if r := all[i]; r.Result == result {
+		if run := all[i]; run.Result == result {
 			v := finishedView{
-				ID: r.ID, Created: stamp(r.Created), Finished: stamp(r.Completed), Tasks: []string{},
-				Message: r.Message, ExitCode: definition.ExitCode(r.Message), Parameters: r.Parameters, After: r.After,
-				Items: r.Items,
+				ID: run.ID, Created: stamp(run.Created), Finished: stamp(run.Completed), Tasks: []string{},
+				Message: run.Message, ExitCode: definition.ExitCode(run.Message), After: run.After,
+				Parameters: r.shownParameters(run.Parameters), Items: run.Items,
 			}
-			for _, t := range r.Tasks {
+			for _, t := range run.Tasks {
 				v.Tasks = append(v.Tasks, t.ID)
 			}
 			out = append(out, v)
@@ -141,21 +141,21 @@ func newScheduleViews(v jobs.View) []scheduleView {
 	return out
 }
 
-func newRunViews(all []jobs.Run) []runView {
+func (r *request) newRunViews(all []jobs.Run) []runView {
 	out := []runView{}
-	for _, r := range all {
-		out = append(out, newRunView(r))
+	for _, run := range all {
+		out = append(out, r.newRunView(run))
 	}
 	return out
 }
 
-func newRunView(r jobs.Run) runView {
+func (r *request) newRunView(run jobs.Run) runView {
 	v := runView{
-		ID: r.ID, Job: r.Job, Status: r.Status(), Created: stamp(r.Created), Completed: stamp(r.Completed),
-		Tasks: []taskView{}, Message: r.Message, Obstacle: r.Obstacle, Parameters: r.Parameters, After: r.After,
-		Items: r.Items,
+		ID: run.ID, Job: run.Job, Status: run.Status(), Created: stamp(run.Created), Completed: stamp(run.Completed),
+		Tasks: []taskView{}, Message: run.Message, Obstacle: run.Obstacle, After: run.After,
+		Parameters: r.shownParameters(run.Parameters), Items: run.Items,
 	}
-	for _, t := range r.Tasks {
+	for _, t := range run.Tasks {
 		v.Tasks = append(v.Tasks, taskView{
 			t.ID, t.Status, stamp(t.Started), stamp(t.Completed), t.Host, t.Message, t.Number, t.Agent,
 		})

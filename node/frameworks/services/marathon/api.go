@@ -15,6 +15,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/offers/acl"
+	"muster/offers/acl/mask"
 	"muster/telemetry/workload"
 )
 
@@ -61,6 +62,7 @@ type Config struct {
 
 // ACLs authorizes callers. *acl.Rules implements it.
 type ACLs interface {
+	mask.Rules
 	AuthorizeChange(principal, change, user string) error
 	Grant(principal string) (g acl.Grant, isUser bool)
 }

@@ -236,6 +236,8 @@ type fakeACLs struct {
 
 func (f fakeACLs) Grant(string) (acl.Grant, bool) { return f.grant, true }
 
+func (f fakeACLs) AllowsSome(string, acl.Action) bool { return f.grant.Role != acl.Viewer }
+
 func (f fakeACLs) AuthorizeChange(_, change, user string) error {
 	if f.onlyUser != "" && user != f.onlyUser {
 		return errors.New("denied: " + change)

@@ -38,6 +38,7 @@ type event struct {
 	kind    string
 	service string                 // the one service that the event is about, or ""
 	data    func() ([]byte, error) // encodes the event when the first client needs it
+	masked  func() ([]byte, error) // like data, for the clients that get masked definitions
 }
 
 func newStream() *stream { return &stream{changed: make(chan struct{})} }
@@ -51,18 +52,39 @@ func (s *stream) add(kind string, fields map[string]any) {
 // addLazily appends an event whose fields are computed only when the event is sent to a client.
 func (s *stream) addLazily(kind, service string, compute func() map[string]any) {
 	now := time.Now()
-	data := sync.OnceValues(func() ([]byte, error) {
-		fields := compute()
-		fields["eventType"], fields["timestamp"] = kind, definition.Timestamp(now)
-		return json.Marshal(fields)
+	data := sync.OnceValues(func() ([]byte, error) { return encodeEvent(kind, now, compute()) })
+	s.append(now, event{kind: kind, service: service, data: data, masked: data})
+}
+
+// addDefinition appends an event that has an app's definition in the field appDefinition.
+func (s *stream) addDefinition(kind string, fields map[string]any, app *definition.App) {
+	now := time.Now()
+	encode := func(app *definition.App) ([]byte, error) {
+		all := maps.Clone(fields)
+		all["appDefinition"] = app
+		return encodeEvent(kind, now, all)
+	}
+	s.append(now, event{
+		kind:   kind,
+		data:   sync.OnceValues(func() ([]byte, error) { return encode(app) }),
+		masked: sync.OnceValues(func() ([]byte, error) { return encode(app.Masked()) }),
 	})
+}
+
+func encodeEvent(kind string, at time.Time, fields map[string]any) ([]byte, error) {
+	fields["eventType"], fields["timestamp"] = kind, definition.Timestamp(at)
+	return json.Marshal(fields)
+}
+
+// append assigns an event its ID, and notifies the clients.
+func (s *stream) append(now time.Time, e event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := now.UnixNano()
+	e.id = now.UnixNano()
 	if n := len(s.events); n > 0 {
-		id = max(id, s.events[n-1].id+1)
+		e.id = max(e.id, s.events[n-1].id+1)
 	}
-	s.events = append(s.events, event{id, kind, service, data})
+	s.events = append(s.events, e)
 	// Evict in batches, because each eviction moves all other events.
 	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 {
 		s.dropped = s.events[extra-1].id
@@ -247,8 +269,7 @@ func (a *API) publishPost(r *http.Request, before, next *definition.App) {
 	case next.Pod != nil:
 		a.events.add("pod_updated_event", fields)
 	default:
-		fields["appDefinition"] = next
-		a.events.add("api_post_event", fields)
+		a.events.addDefinition("api_post_event", fields, next)
 	}
 }
 
@@ -291,7 +312,11 @@ func (a *API) streamEvents(w http.ResponseWriter, r *http.Request, last int64) {
 			if last = e.id; len(kinds) > 0 && !slices.Contains(kinds, e.kind) || !g.Covers(e.service) {
 				continue
 			}
-			if data, err := e.data(); err != nil || !send("id: %d\r\nevent: %s\r\ndata: %s\r\n\r\n", e.id, e.kind, data) {
+			encode := e.data
+			if a.masks(r) {
+				encode = e.masked
+			}
+			if data, err := encode(); err != nil || !send("id: %d\r\nevent: %s\r\ndata: %s\r\n\r\n", e.id, e.kind, data) {
 				return
 			}
 		}

@@ -68,6 +68,9 @@ func (a *API) groupStatus(r *http.Request, id, version string) (st services.Grou
 		} else if st, exists = s.GroupStatus(now, id); !exists {
 			return unknownGroup(id)
 		}
+		for i, one := range st.Services {
+			st.Services[i].App = a.shown(r, one.App)
+		}
 		return nil
 	})
 	return st, err

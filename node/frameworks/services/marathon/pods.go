@@ -52,7 +52,13 @@ func (a *API) podsOf(r *http.Request, id string) (list []services.Status, err er
 		list = append(list, st)
 		return nil
 	})
-	return list, err
+	if err != nil {
+		return nil, err
+	}
+	for i, st := range list {
+		list[i].App = a.shown(r, st.App)
+	}
+	return list, nil
 }
 
 func unknownPod(id string) error {
@@ -153,7 +159,7 @@ func (a *API) podVersions(w http.ResponseWriter, r *http.Request, id, version st
 		if !isPod(old) {
 			return refuse(http.StatusNotFound, "'%s' was not a pod in version %s", id, version)
 		}
-		response = old.PodForm()
+		response = a.shown(r, old).PodForm()
 		return nil
 	}); err != nil {
 		return err

@@ -115,6 +115,7 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	out, holders := []QueueItem{}, a.holders(r)
 	for _, st := range list {
 		st.AddRefusals(machines)
+		st.App = a.shown(r, st.App)
 		q := queueItemOf(st, now, unused)
 		if fromMarathonPython(r) {
 			q.Role = ""

@@ -111,6 +111,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		}
 		answer.summary = summaryOf(s, assess(now, about), machines, a.holders(r))
 		answer.App = viewOf(st, embeds{failure: true})
+		answer.App.App = a.shown(r, st.App)
 		published = publishedAddresses(st.App, tasksOf(st))
 		for _, n := range (serviceFacts{Status: st, faults: s.NodeFaults(now, st.App.ID)}).nodes(tasksOf(st)) {
 			if n.Missing && len(answer.Missing) < maxMissing {

@@ -75,7 +75,7 @@ func (a *API) appVersions(w http.ResponseWriter, r *http.Request, id, version st
 		return err
 	}
 	if def != nil {
-		return write(w, http.StatusOK, def)
+		return write(w, http.StatusOK, a.shown(r, def))
 	}
 	response := map[string]any{"versions": stamps}
 	if slices.Contains(r.URL.Query()["embed"], "history") {

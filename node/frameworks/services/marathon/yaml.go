@@ -52,7 +52,7 @@ func (a *API) definitionText(w http.ResponseWriter, r *http.Request) error {
 	}); err != nil {
 		return err
 	}
-	text, err := formatDefinition(cmp.Or(q.Get("format"), "yaml"), unversioned(v.App))
+	text, err := formatDefinition(cmp.Or(q.Get("format"), "yaml"), unversioned(a.shown(r, v.App)))
 	if err != nil {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
