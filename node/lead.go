@@ -27,7 +27,9 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	current, endTerm := n.terms.Begin(ctx, term, n.features...)
 	defer endTerm()
 	current.OnCommit(func(op *registry.Op) {
-		if slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool { return e.GetStore() == tenant.Store }) {
+		if slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool {
+			return e.GetStore() == tenant.Store || e.GetStore() == tenant.ImageStore
+		}) {
 			n.master.NotifyCommitted(op)
 		}
 		if nodesettings.MayRenameCluster(op) {

@@ -12,6 +12,7 @@ import (
 func (m *Master) rulesOf(group string) tenant.Rules {
 	d := m.Tenants
 	d.Secured = m.Registry.Secured()
+	d.Pushed = m.pushed
 	return d.Rules(group, tenant.PathOfFrameworks(group))
 }
 

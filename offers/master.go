@@ -27,8 +27,9 @@ type Master struct {
 	roles        *roles
 	rates        *ratelimit.Limiter // rate limits for scheduler calls
 	explains     explain.ScanLimiter
-	hoarding     *timers.Timer           // offer expiry timer; runs while offers are outstanding
-	grants       acl.Grants              // the roles of the cluster's users
+	hoarding     *timers.Timer // offer expiry timer; runs while offers are outstanding
+	grants       acl.Grants    // the roles of the cluster's users
+	pushed       tenant.PushedImages
 	groupOffers  *timers.Timer           // runs while groups' frameworks have offers; see watchGroupOffers
 	builtInUsage map[string]tenant.Usage // by the ID of a group with settings
 }
@@ -51,6 +52,7 @@ func New(cfg Config, state *registry.State) *Master {
 	}
 	m.Sessions.Status = m.reconciliationStatus
 	m.roles = &roles{Master: m}
+	m.pushed = m.pushed.With(state.Entries(tenant.ImageStore))
 	m.applyAccess(state.Entries(acl.UsersStore), state.Entries(tenant.Store))
 	return m
 }
@@ -97,7 +99,8 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		m.LinkClosed(in.Link)
 	case Committed:
 		// A Committed input can also report an operation that this Master did not propose. The Master reacts to such an
-		// operation only if it secures the cluster, changes members, trusted labels, users or groups, or concerns outages.
+		// operation only if it secures the cluster, changes members, trusted labels, users, groups or pushed images, or
+		// concerns outages.
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else if in.Op.Secures() && in.Err == nil {

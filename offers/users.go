@@ -6,22 +6,28 @@ import (
 	"muster/offers/tenant"
 )
 
-// updateAccess applies the entries of the users and the groups that an operation writes, and reports whether it has any.
+// updateAccess applies the entries of the users, the groups and the pushed images that an operation writes, and reports
+// whether it has any.
 func (m *Master) updateAccess(op *registry.Op) bool {
-	users, groups := map[string][]byte{}, map[string][]byte{}
+	users, groups, images := map[string][]byte{}, map[string][]byte{}, map[string][]byte{}
 	for _, e := range op.UpdatedEntries() {
 		switch e.GetStore() {
 		case acl.UsersStore:
 			users[e.GetKey()] = e.Value
 		case tenant.Store:
 			groups[e.GetKey()] = e.Value
+		case tenant.ImageStore:
+			images[e.GetKey()] = e.Value
 		}
 	}
-	if len(users)+len(groups) == 0 {
-		return false
+
+	if len(images) > 0 {
+		m.pushed = m.pushed.With(images)
 	}
-	m.applyAccess(users, groups)
-	return true
+	if len(users)+len(groups) > 0 {
+		m.applyAccess(users, groups)
+	}
+	return len(users)+len(groups)+len(images) > 0
 }
 
 // applyAccess applies entries of acl.UsersStore and tenant.Store. A nil value deletes an entry.

@@ -168,7 +168,7 @@ var mayImport = map[string][]string{
 
 	"node/tlscert":         {"isolate/lib/durable"},
 	"node/images/transfer": {"isolate/image", "p2p/host"},
-	"node/images":          {"offers/view", "offers/protocol", "offers/extension/tasklabel", "node/master/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
+	"node/images":          {"offers/tenant", "offers/view", "offers/protocol", "offers/extension/tasklabel", "node/master/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
 	"node/network/dns":     {"offers/extension/generation", "offers/tenant", "offers/extension/tasklabel", "node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":            {"node/lib/elements", "p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway/guard":   {"node/link", "node/users", "offers"},

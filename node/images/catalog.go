@@ -18,10 +18,11 @@ import (
 	"muster/node/feature"
 	"muster/node/limits"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // StoreName is the store in the replicated state that has one Image per name.
-const StoreName = "images"
+const StoreName = tenant.ImageStore
 
 const maxBlobs = 130 // 128 layers, the manifest and the configuration
 

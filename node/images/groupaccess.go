@@ -12,7 +12,7 @@ import (
 // Tenants applies the policy of groups to pushed images, which it identifies by their canonical names. It is used only
 // on the leader.
 type Tenants interface {
-	// MayUseImage reports whether the tasks of a group may run an image.
+	// MayUseImage reports whether the tasks of a group may run a pushed image.
 	MayUseImage(group, name string) bool
 	// CheckImageChange returns an error if an image runs in tasks that have more rights than the users of a group.
 	CheckImageChange(ctx context.Context, group, name string) error

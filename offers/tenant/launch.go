@@ -58,6 +58,7 @@ func (rules Rules) withDefaultNetwork(c *mesos.ContainerInfo) *mesos.ContainerIn
 func (rules Rules) CheckLaunch(t *mesos.TaskInfo, pod *mesos.ExecutorInfo) error {
 	r := Review{Rules: rules}
 	r.CheckTask(t, pod)
+	r.CheckPushedImage(imageOf(t))
 	r.walkFields("", t.ProtoReflect(), r.checkPart)
 	r.DenyIf(IsReservedTaskID(t.GetTaskId().GetValue()), "taskId: the form of a service's or job's task ID")
 	for _, c := range []*mesos.CommandInfo{t.GetHealthCheck().GetCommand(), t.GetCheck().GetCommand().GetCommand()} {

@@ -16,6 +16,8 @@ type Directory struct {
 	Settings Groups   `json:"settings"`
 	Tenants  []string `json:"tenants"` // sorted
 	Secured  bool     `json:"-"`       // the cluster is secured, so groups without settings are restricted too
+
+	Pushed PushedImages `json:"-"` // known only on the leader
 }
 
 // NewDirectory returns the Directory of an unsecured cluster.
@@ -45,6 +47,7 @@ func (d Directory) Rules(group, member string) Rules {
 	s, found := d.Settings.Find(member)
 	return Rules{
 		Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools, Quota: s.Quota, Tenants: d.Tenants,
+		Pushed: d.Pushed,
 	}
 }
 
@@ -69,6 +72,7 @@ type Rules struct {
 	Pools      pool.Selector
 	Quota      Quota
 	Tenants    []string // each owns the image names that begin with its own
+	Pushed     PushedImages
 }
 
 func (r Rules) allows(a Allowance) bool { return !r.Restricted || slices.Contains(r.Allow, a) }

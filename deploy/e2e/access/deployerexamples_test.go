@@ -119,9 +119,13 @@ func TestDeployerPlansTheComposeFixtures(t *testing.T) {
 	archive := e2e.ComposeImage(t)
 	pushed := map[string]bool{}
 	for _, dir := range append(projects, e2e.SourcePath("deploy/examples/compose")) {
-		file := filepath.Join(dir, "compose.yaml")
+		// A group may use only its own and top-level pushed images, so the stand-ins get top-level names.
+		file := filepath.Join(t.TempDir(), filepath.Base(dir), "compose.yaml")
+		e2e.NoError(t, os.CopyFS(filepath.Dir(file), os.DirFS(dir)))
 		text, err := os.ReadFile(file)
 		e2e.NoError(t, err)
+		text = []byte(strings.ReplaceAll(string(text), "image: catalogue/", "image: "))
+		e2e.NoError(t, os.WriteFile(file, text, 0o644))
 		for _, match := range composeImage.FindAllStringSubmatch(string(text), -1) {
 			if image := match[1]; !pushed[image] {
 				e2e.CLI(t, "image", "push", archive, "--name", image)

@@ -12,11 +12,12 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/offers/tenant"
 )
 
 // MayUseImage implements images.Tenants.
 func (b *Schedulers) MayUseImage(group, name string) bool {
-	return b.Groups.Directory().Rules(group, "").AllowsImage(name)
+	return tenant.MayUsePushed(group, name) && b.Groups.Directory().Rules(group, "").AllowsImage(name)
 }
 
 // CheckImageChange implements images.Tenants.

@@ -54,7 +54,7 @@ func (f *Feature) Lead(term *feature.Term) {
 	f.invalidate()
 	term.OnCommit(func(op *registry.Op) {
 		if slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool {
-			return e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore
+			return e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore || e.GetStore() == tenant.ImageStore
 		}) {
 			f.invalidate()
 		}
@@ -68,9 +68,13 @@ func (f *Feature) invalidate() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.directory = sync.OnceValue(func() tenant.Directory {
-		var settings, users map[string][]byte
-		f.cfg.Terms.Read(func(s *registry.State) { settings, users = s.Entries(tenant.Store), s.Entries(acl.UsersStore) })
-		return tenant.NewDirectory(tenant.Decode(settings), acl.Grants{}.With(users))
+		var settings, users, images map[string][]byte
+		f.cfg.Terms.Read(func(s *registry.State) {
+			settings, users, images = s.Entries(tenant.Store), s.Entries(acl.UsersStore), s.Entries(tenant.ImageStore)
+		})
+		d := tenant.NewDirectory(tenant.Decode(settings), acl.Grants{}.With(users))
+		d.Pushed = tenant.PushedImages{}.With(images)
+		return d
 	})
 }
 

@@ -43,6 +43,9 @@ func (p Policy) CheckConfined(group, path string, a *definition.App, previousRol
 		return nil
 	}
 	r := p.reviewTasks(group, path, a)
+	for _, image := range ImagesOf(a) {
+		r.CheckPushedImage(image)
+	}
 	reviewRoles(r, a, previousRole)
 	reviewAddresses(r, a)
 	p.reviewOfferedPorts(r, a)
