@@ -29,6 +29,7 @@ type SkippedRuns struct {
 	Since   time.Time // zero if there are none
 	Cause   string
 	Blocker string // the unfinished run that keeps the others from starting, or ""
+	Node    string // an unreachable node that Blocker waits for, or ""
 }
 
 // checkJobWaits reports at most one problem for each job. A run that cannot start also explains the skipped ones.
@@ -71,6 +72,10 @@ func (f *findings) addSkippedRuns(j Job) {
 	if j.Wait.Run == skipped.Blocker {
 		cause += "; that run is " + j.Wait.Cause
 		remedy = cmp.Or(j.Wait.Remedy, JobWaiting.remedy(j.ID))
+	}
+	if skipped.Node != "" {
+		cause += "; it may still be running on the unreachable node " + skipped.Node
+		remedy = Remedyf("bring the node back; if it is off for good, have an admin run `muster node gone %s`", skipped.Node)
 	}
 
 	p := f.add(JobSkipped, j.ID, cause)

@@ -1,6 +1,9 @@
 package problems
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestWaitingRunIsAProblemOnlyWithoutProgress(t *testing.T) {
 	s := parse(t, `'jobs': [{'id': 'advancing', 'wait': {'run': 'r'}}, {'id': 'stuck', 'wait': {'run': 'r'}},
@@ -28,5 +31,13 @@ func TestMissingIngressIsShownOnceToEachReader(t *testing.T) {
 	}
 	if got := brief(Filter{Group: "/bank"}.Select(s, Find(s)).Problems); got != "" {
 		t.Errorf("another group sees %s", got)
+	}
+}
+
+func TestSkippedRunsNameTheUnreachableNode(t *testing.T) {
+	s := parse(t, `'jobs': [{'id': 'a', 'skippedRuns': {'since': PAST, 'blocker': 'r', 'node': 'shop1'}}]`)
+	found := new(Tracker).Update(s)
+	if len(found) != 1 || !strings.Contains(found[0].Remedy, "`muster node gone shop1`") {
+		t.Errorf("got %+v", found)
 	}
 }

@@ -85,6 +85,7 @@ type Skips struct {
 	Since   time.Time // zero if there are none
 	Cause   string
 	Blocker string // the run that FORBID still waits for, or ""
+	Node    string // an unreachable node that Blocker waits for, or ""
 }
 
 // currentSkips derives the skips from stored times, so that a new leader knows them too.
@@ -94,7 +95,8 @@ func (j *job) currentSkips() Skips {
 		return Skips{}
 	}
 	if r := j.runInProgress(); r != nil && j.trigger.Concurrency == Forbid && h.SkipReason == r.skipReason() {
-		return Skips{Since: driver.Earliest(j.trigger.next(r.Created), h.LastSkip), Cause: h.SkipReason, Blocker: r.ID}
+		since := driver.Earliest(j.trigger.next(r.Created), h.LastSkip)
+		return Skips{Since: since, Cause: h.SkipReason, Blocker: r.ID, Node: r.unreachableHost()}
 	}
 	if h.SkipReason == missedReason && h.LastSkip.After(j.clock.Last) {
 		return Skips{Since: h.LastSkip, Cause: "a run has missed its starting deadline: " + h.SkipReason}

@@ -188,6 +188,8 @@ func (r *run) waitReason(holders placement.Holders) string {
 		return "waiting for an offer"
 	case r.tasks.count(slotDelayed&^r.fatal) > 0:
 		return "waiting to restart after a failure"
+	case len(r.tasks.unreachable) > 0:
+		return "waiting for the unreachable node " + r.unreachableHost() + ", on which it may still be running"
 	}
 	return ""
 }

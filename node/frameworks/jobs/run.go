@@ -196,7 +196,7 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 			reason += fmt.Sprintf("; the run was stopped because maxFailed is %d", spec.maxFailed())
 		}
 		s.finishRun(r, Failed, reason)
-	case reached(s.now, r.RunUntil):
+	case reached(s.now, r.RunUntil) && !r.awaitsOnlyNodes():
 		s.abortRun(r, fmt.Sprintf("exceeded the maximum run time of %v", definition.Duration(spec.MaxRunTime)))
 	case r.Recovered:
 		s.advanceRecoveredRun(r)

@@ -246,17 +246,6 @@ func TestTaskRestartsIfItsNodeReturnsWithoutIt(t *testing.T) {
 	w.expect("a", counts{runs: 1, tasks: 1})
 }
 
-func TestReturningTaskDoesNotOverlapAForbiddenRun(t *testing.T) {
-	w := newWorld(t, scheduled("* * * * *", "", `,"concurrencyPolicy":"FORBID"`))
-	w.pass(time.Minute)
-	first := w.partition()[0]
-	w.report(first, running)
-	if w.settle(); !slices.Equal(w.killed, []string{first}) {
-		t.Errorf("killed %q, want %s", w.killed, first)
-	}
-	w.expect("a", counts{runs: 1, failed: 1})
-}
-
 func TestReturningTaskIsKilledIfItsJobWasStartedAgain(t *testing.T) {
 	w := newWorld(t, jobJSON("a", ""))
 	w.start("a")

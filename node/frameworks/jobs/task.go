@@ -117,9 +117,14 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 		}
 		return
 	}
-	switch t := r.tasks.byID[id]; {
+
+	t := r.tasks.byID[id]
+	s.recordReturn(r, t, state)
+	switch {
 	case t.Lost:
 		s.handleLostTaskStatus(r, t, status)
+	case state == mesos.TaskState_TASK_UNREACHABLE && r.job.forbidsOverlap():
+		s.awaitNode(r, t)
 	case t.Started.IsZero() && neverLaunched(status):
 		// A task that was never launched has not failed, so it does not use up the run's only attempt.
 		if status.GetSource() == mesos.TaskStatus_SOURCE_AGENT {
@@ -134,10 +139,14 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	case state.Terminal() && !t.Killed.IsZero() && r.Result == "" && r.spec().StartTogether: // see stopBrokenAttempt
 		s.relaunchTask(r, t)
 	case state == mesos.TaskState_TASK_FINISHED:
+		wasUnreachable := t.unreachable()
 		s.endTask(r, t, Success, "")
+		if wasUnreachable {
+			t.Completed = s.endTime(t, status)
+		}
 	case isLost(state):
 		t.Lost, t.Killed, r.awaitUntil = true, time.Time{}, time.Time{} // a KILL cannot have reached the lost task
-		s.endTask(r, t, Failed, "its node is unreachable")
+		s.endTask(r, t, Failed, unreachableMessage)
 	case state.Terminal() && !t.Killed.IsZero() && r.Result == "": // see breakDeadlock
 		s.relaunchInterruptedTask(r, t)
 	case state.Terminal():

@@ -54,6 +54,7 @@ type taskTable struct {
 	states      []byte  // the index of each slot's state
 	counts      [slotStates]int
 	active      map[*task]bool // including replaced ones
+	unreachable map[*task]bool // a subset of active
 	lost        int            // including replaced ones
 	delays      timers.Queue
 }
@@ -98,6 +99,7 @@ func (sl *slot) state(maxAttempts int) slotState {
 func newTaskTable(spec Spec, tasks []Task) *taskTable {
 	table := &taskTable{
 		maxAttempts: spec.Restart.Attempts, byID: make(map[string]*task, len(tasks)), active: map[*task]bool{},
+		unreachable: map[*task]bool{},
 	}
 	table.grow(spec.count())
 	for _, t := range tasks {
@@ -130,6 +132,7 @@ func (table *taskTable) remove(t *task) {
 	table.launched.Remove(t.position)
 	delete(table.byID, t.ID)
 	delete(table.active, t)
+	delete(table.unreachable, t)
 	table.lost -= oneIf(t.wasLost)
 	sl := &table.slots[t.Number]
 	sl.attempts = slices.DeleteFunc(sl.attempts, func(other *task) bool { return other == t })
@@ -144,6 +147,11 @@ func (table *taskTable) recount(t *task) {
 		table.active[t] = true
 	} else {
 		delete(table.active, t)
+	}
+	if t.unreachable() {
+		table.unreachable[t] = true
+	} else {
+		delete(table.unreachable, t)
 	}
 	table.lost += oneIf(t.Lost) - oneIf(t.wasLost)
 	t.wasLost = t.Lost
