@@ -62,6 +62,10 @@ func TestComposeServiceFollowsSharedNetwork(t *testing.T) {
 	check("a restart by the cluster")
 	till.Node.Kill()
 	till.Reboot()
+	e2e.Await(t, "app to stay exited after a reboot", func() bool {
+		return strings.Contains(string(c.Cloud.CLI("service", "show", "/shop/app")), "1 exited")
+	})
+	run("up --timeout 1m")
 	check("a reboot")
 
 	write("store", 2, 2)

@@ -14,6 +14,12 @@ func (a *App) RestartsAfterExit(failed bool) bool {
 	return a.RestartPolicy != RestartNever && (failed || a.RestartPolicy != RestartOnFailure)
 }
 
+// RunsOnce reports whether a command is repeated neither after its exit nor after the loss or reboot of its node, like
+// that of a Docker container with the restart policy "no".
+func (a *App) RunsOnce() bool {
+	return a.RestartPolicy == RestartNever && a.UnreachableStrategy.Disabled
+}
+
 func (a *App) validateRestartPolicy(v *violations) {
 	v.between("/maxRestarts", float64(a.MaxRestarts), 0, math.MaxInt32)
 	if a.MaxRestarts > 0 && a.RestartPolicy != RestartOnFailure {

@@ -5,23 +5,31 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/instance"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
 
-// commandExited reports whether a task ended because its command did. A restart policy does not apply to a task that
-// was killed, could not start, or was lost with its machine.
+// commandExited reports whether a task ended because its command did. It is false for a task that was killed, could not
+// start, or was lost with its machine.
 func commandExited(status *mesos.TaskStatus) bool {
 	state, reason := status.GetState(), status.GetReason()
 	return state == mesos.TaskState_TASK_FINISHED || state == mesos.TaskState_TASK_FAILED &&
 		reason != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED && reason != mesos.TaskStatus_REASON_AGENT_RESTARTED
 }
 
+// policyApplies reports whether the restart policy decides if a task that has ended runs again.
+func policyApplies(a *definition.App, i *Instance, status *mesos.TaskStatus) bool {
+	rebooted := status.GetState() == mesos.TaskState_TASK_FAILED &&
+		status.GetReason() == mesos.TaskStatus_REASON_AGENT_RESTARTED
+	return commandExited(status) || (rebooted && a.RunsOnce() && !i.Started.IsZero())
+}
+
 // recordExit suspends an instance that has exited and must not be restarted. It reports whether it did.
 func (u updater) recordExit(i *Instance, status *mesos.TaskStatus) bool {
 	a, failed := u.definitionOf(i), status.GetState() != mesos.TaskState_TASK_FINISHED
-	if !commandExited(status) || a == nil || a.RestartsAfterExit(failed) && a.MaxRestarts == 0 ||
+	if a == nil || !policyApplies(a, i, status) || a.RestartsAfterExit(failed) && a.MaxRestarts == 0 ||
 		i.Spare || i.Wipe || i.Restart ||
 		i.Dormant && i.State == status.GetState().String() || u.hasSuccessor(i) {
 		return false

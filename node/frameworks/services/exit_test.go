@@ -20,3 +20,13 @@ func TestOfflineRestartsFollowTheRestartPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestOfflineNodeNeverRepeatsACommandThatRunsOnce(t *testing.T) {
+	a := &definition.App{RestartPolicy: definition.RestartNever}
+	a.UnreachableStrategy.Disabled = true
+	labels := map[string]string{}
+	addOfflineLabels(labels, a)
+	if len(labels) > 0 {
+		t.Errorf("got the labels %v, want none", labels)
+	}
+}

@@ -15,7 +15,7 @@ import (
 // addOfflineLabels adds the task labels that tell an agent what to do with an instance while it has no leader.
 func addOfflineLabels(labels map[string]string, a *definition.App) {
 	switch {
-	case !a.RestartsOffline():
+	case !a.RestartsOffline(), a.RunsOnce():
 	case a.RestartPolicy == definition.RestartNever: // the policy applies only when the command exits
 		labels[tasklabel.OfflineRestartAfterReboot] = "true"
 	case a.Pod != nil, a.RestartPolicy == definition.RestartOnFailure: // a container that finishes does not end its pod

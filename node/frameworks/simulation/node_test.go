@@ -378,6 +378,9 @@ func (n *node) reboot() {
 	n.disconnect()
 	n.incarnation++
 	for _, p := range n.processes {
+		if p.alive() && p.policy().Restart == "" {
+			p.reason = mesos.TaskStatus_REASON_AGENT_RESTARTED.Enum()
+		}
 		if p.policy().StopAfter > 0 {
 			p.exit(mesos.TaskState_TASK_FAILED)
 		}
