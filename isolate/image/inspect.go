@@ -64,7 +64,7 @@ func (s *Store) inspectCached(ctx context.Context, img *Image, entry nameEntry) 
 		Volumes: slices.Clone(img.Run.Volumes), Defaults: img.Defaults,
 		Digest: entry.Manifest, Pushed: entry.Source.isPushed(),
 	}
-	if out.Defaults != nil || entry.Source == nil {
+	if (out.Defaults != nil && out.Defaults.Ports != nil) || entry.Source == nil {
 		return out
 	}
 	ctx, cancel := context.WithTimeout(ctx, ResolveTimeout)
@@ -84,6 +84,9 @@ func (s *Store) inspectCached(ctx context.Context, img *Image, entry nameEntry) 
 
 func defaultsOf(c *v1.ConfigFile) *format.Defaults {
 	d := &format.Defaults{User: c.Config.User, HealthCheck: c.Config.Healthcheck.DeepCopy()}
+	d.Ports = slices.AppendSeq([]string{}, maps.Keys(c.Config.ExposedPorts))
+	slices.Sort(d.Ports)
+	d.Command = slices.Clone(c.Config.Cmd)
 	if h := d.HealthCheck; h != nil && len(h.Test) > 1 && h.Test[0] == "CMD-SHELL" && len(c.Config.Shell) > 0 {
 		h.Test = slices.Concat([]string{"CMD"}, c.Config.Shell, []string{strings.Join(h.Test[1:], " ")})
 	}

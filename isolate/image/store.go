@@ -32,7 +32,7 @@ type Image struct {
 	Made   time.Time // creation time recorded in the image
 	Used   time.Time // when a container last requested the image
 
-	Defaults *format.Defaults `json:",omitempty"` // if nil, they are read from the blobs
+	Defaults *format.Defaults `json:",omitempty"` // if nil or without Ports, they are read from the blobs
 }
 
 // Run is the runtime configuration of an image.

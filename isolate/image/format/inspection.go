@@ -12,8 +12,10 @@ type Inspection struct {
 	ResolveError string `json:"resolveError,omitempty"` // why a cached copy was inspected instead of the current image
 }
 
-// Defaults holds an image's USER and HEALTHCHECK.
+// Defaults holds an image's USER, HEALTHCHECK, EXPOSE and CMD.
 type Defaults struct {
 	User        string           `json:"user,omitempty"`
 	HealthCheck *v1.HealthConfig `json:"healthcheck,omitempty"`
+	Ports       []string         `json:"ports,omitzero"` // such as 5432/tcp; nil if unknown
+	Command     []string         `json:"command,omitempty"`
 }

@@ -220,14 +220,10 @@ func (s *service) takeRestartPolicy() {
 // defaultRestartPolicy follows Docker, except for servers. Most files omit their policy too, and a cluster must restart
 // them after a crash.
 func (s *service) defaultRestartPolicy() string {
-	needsIt := func(other *service) bool {
-		return slices.ContainsFunc(other.Needs, func(n Dependency) bool { return n.Unit == s.Unit })
-	}
-	// A database has dependents. So may a seed, but that depends on its database.
-	if s.serves || s.several() || len(s.Needs) == 0 && slices.ContainsFunc(s.services, needsIt) {
+	if s.serves {
 		return definition.RestartOnFailure
 	}
-	if s.Deployed[s.ID].Restarts { // an edit, such as scaling down to one replica, must not disable restarts
+	if s.Deployed[s.ID].Restarts { // an edit, such as removing a port, must not disable restarts
 		return definition.RestartOnFailure
 	}
 	return definition.RestartNever
@@ -239,6 +235,23 @@ func (s *service) declaresServer() bool {
 	checked := c.HealthCheck != nil && !c.HealthCheck.Disable && len(c.HealthCheck.Test) > 1
 	return checked || len(c.Ports)+len(c.Expose) > 0 ||
 		s.extra["expose"] != nil || s.extra["publish"] != nil || s.extra["healthChecks"] != nil
+}
+
+// runsImageServer reports whether the service runs the server of an image with EXPOSE or HEALTHCHECK. Another command in
+// the same image, such as a migration, does not. It must run before the keys command and entrypoint are taken.
+func (s *service) runsImageServer() bool {
+	c, image := s.config, s.image().Defaults
+	if image == nil || c.Entrypoint != nil {
+		return false
+	}
+	checked := image.HealthCheck != nil && len(image.HealthCheck.Test) > 1
+	if !checked && len(image.Ports) == 0 {
+		return false
+	}
+
+	onlyFlags := len(c.Command) == 0 || strings.HasPrefix(c.Command[0], "-")
+	n := len(image.Command)
+	return onlyFlags || (n > 0 && len(c.Command) >= n && slices.Equal(c.Command[:n], image.Command))
 }
 
 // takeInitSteps translates the pre_start hooks. It compares them with the service, so it must run before the service's

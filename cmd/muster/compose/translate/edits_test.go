@@ -283,10 +283,10 @@ func TestOnlyServersRestartByDefault(t *testing.T) {
 	for file, want := range map[string]string{
 		`a: {image: i}`: never,
 		`a: {image: i, depends_on: [db]}, db: {image: i}` + server: never,
-		`a: {image: i}` + server:                                   "!" + never,
+		`a: {image: i}` + server:                                   never,
 		`a: {image: i, expose: [80]}`:                              "!" + never,
 		`a: {image: i, healthcheck: {test: ok}}`:                   "!" + never,
-		`a: {image: i, scale: 2}`:                                  "!" + never,
+		`a: {image: i, scale: 2}`:                                  never,
 	} {
 		expect(t, file, newFakeCluster().up(t, file), []string{want, "!error"})
 	}

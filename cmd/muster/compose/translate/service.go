@@ -24,7 +24,7 @@ type service struct {
 	extra  map[string]any // the content of x-muster
 
 	global    bool
-	serves    bool // see declaresServer
+	serves    bool // see declaresServer and runsImageServer
 	internal  bool // all of its networks are internal
 	replicas  int
 	aliases   []string
@@ -154,6 +154,7 @@ func (s *service) takeDependencies() {
 
 // translate fills in the unit's definition.
 func (s *service) translate() {
+	s.serves = s.serves || s.runsImageServer()
 	s.takeImage()
 	s.takeCommand()
 	s.takeEnvironment()
