@@ -178,7 +178,7 @@ func (s *step) detectFailure(now time.Time, a *marathon.App) {
 		s.fail(a.Quarantine, "")
 	case verdict.Failed() && verdict.Kind == services.FailureUnhealthy && s.HealthyWithin > 0:
 		s.detectUnhealthy(now, a)
-	case verdict.Failed() && (verdict.Kind == services.FailureSelfBlocked || verdict.Kind == services.FailureUnplaceable):
+	case verdict.HasSpecificRemedy():
 		s.fail(verdict.Cause+"; "+verdict.Remedy, "")
 	case verdict.Failed():
 		s.fail(verdict.Cause, verdict.Task)

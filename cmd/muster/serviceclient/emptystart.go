@@ -57,7 +57,7 @@ func HasGlobal(definitions []any) bool {
 const backupLookupTimeout = 5 * time.Second
 
 // NoteEmptyStarts warns about unpinned group volumes, and about services with backups but no volumes. It is best
-// effort: invalid definitions are reported by the deployment, and unreadable locations by the first backup.
+// effort: the deployment reports invalid definitions and unreadable locations.
 func NoteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) {
 	ctx, cancel := context.WithTimeout(c.Context(), backupLookupTimeout)
 	defer cancel()

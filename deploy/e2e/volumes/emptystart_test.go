@@ -49,6 +49,24 @@ func TestRebuiltClusterDoesNotStartEmpty_Long(t *testing.T) {
 	e2e.ExpectStart(t, l.shared, "wiped", 2, false)
 }
 
+func TestNewServiceWaitsForItsBackupDirectory(t *testing.T) {
+	t.Parallel()
+	l := &ledger{t: t, shared: t.TempDir()}
+	l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}})
+	store := filepath.Join(l.shared, "backups")
+	definition := fmt.Sprintf(e2e.BackedUpService, "db", "replicated", l.AwaitLeader().IP, l.shared, `""`)
+	file := l.file(strings.Replace(definition, "to: "+l.shared, "to: "+store, 1))
+
+	l.reject("mkdir -p "+store, "service", "run", file)
+	if _, err := os.Stat(filepath.Join(l.shared, "db")); !os.IsNotExist(err) {
+		t.Fatalf("the service has started: %v", err)
+	}
+
+	e2e.NoError(t, os.Mkdir(store, 0o777))
+	l.run("service", "run", file)
+	e2e.ExpectStart(t, l.shared, "db", 1, true)
+}
+
 func TestReinstalledNodeDoesNotStartOnEmptyGroupVolume_Long(t *testing.T) {
 	t.Parallel()
 	l := &ledger{t: t, shared: t.TempDir()}

@@ -172,8 +172,10 @@ func (t *trial) breakWorkloads([]schedule.Kind) {
 	stays, lost := t.world.Machines[t.voters[0]].Name, t.world.Machines[t.others[0]].Name
 	t.muster("service", "run", "--wait=false",
 		writeFile(t.T, fmt.Sprintf(service, "crash", stays, "cmd: sleep 15; exit 3")))
+	check(t.T, os.Mkdir(t.world.MarkerDir+"/missing", 0o777)) // the services start only once it has been read
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "db", stays, stateful)))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "stock", lost, stateful)))
+	check(t.T, os.RemoveAll(t.world.MarkerDir+"/missing"))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "till", "typo", "cmd: sleep 9999, mode: global")))
 	t.muster("job", "run", writeFile(t.T, "{id: report, run: {cmd: exit 1, cpus: 0.1, mem: 32}}"))
 	t.muster("job", "start", "report")

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
@@ -55,23 +57,36 @@ func (bs *backupSchedule) searchingRecord(search protection.BackupSearch) *backu
 	return r
 }
 
-// FailBackupSearch records why the worker is repeating a search.
-func (s *Scheduler) FailBackupSearch(search protection.BackupSearch, why string) {
-	if r := s.backups.searchingRecord(search); r != nil && r.searchError != why {
-		r.searchError = why
+// FailBackupSearch records why the worker is repeating a search. permanent means that only a user can remove the cause.
+func (s *Scheduler) FailBackupSearch(now time.Time, search protection.BackupSearch, why string, permanent bool) {
+	if s.backups.searchingRecord(search) == nil {
+		return
+	}
+	sv := s.services[search.Service]
+	if sv.searchError() != why {
 		s.driver.Revive()
 	}
+	sv.searchFailure = &searchFailure{backup: search.Backup, time: now, cause: why, permanent: permanent}
 }
 
-// RecordBackupSearchTimeout adds a warning to the status of a service that is about to start without a complete search.
-func (s *Scheduler) RecordBackupSearchTimeout(now time.Time, search protection.BackupSearch) {
-	if r := s.backups.searchingRecord(search); r != nil {
-		r.SearchTimedOut = now
-		s.backups.store(search.Service)
+// searchFailure is the last failed attempt of an unfinished search.
+type searchFailure struct {
+	backup    definition.Backup
+	time      time.Time
+	cause     string
+	permanent bool
+}
+
+// searchError returns why the search with the current definition has failed, or "".
+func (sv *Service) searchError() string {
+	if f := sv.searchFailure; f != nil && sv.hasBackups() && *sv.App.Backup == f.backup {
+		return f.cause
 	}
+	return ""
 }
 
-// expireSearchWarning removes that warning after searchWarningPeriod, or when a user restores the service.
+// expireSearchWarning removes the warning about a search that timed out in 0.7.0 after searchWarningPeriod, or when a
+// user restores the service.
 func (bs *backupSchedule) expireSearchWarning(now time.Time, sv *Service, r *backupRecord) {
 	if r.SearchTimedOut.IsZero() {
 		return
@@ -122,6 +137,7 @@ func (s *Scheduler) FinishBackupSearch(
 		}
 	}
 	r.Searching, s.changed[sv.id] = false, true
+	sv.searchFailure = nil
 	delete(s.starting, sv.id) // discards the refusals, and revives the offers
 	s.backups.store(sv.id)
 	s.Tick(now)
@@ -152,7 +168,35 @@ func (bs *backupSchedule) describeSearch(sv *Service) string {
 	if r == nil || !r.Searching || !sv.hasBackups() {
 		return ""
 	}
-	return fmt.Sprintf("checking %s for existing backups: %s", sv.App.Backup.To, cmp.Or(r.searchError, "in progress"))
+	return fmt.Sprintf("checking %s for existing backups: %s", sv.App.Backup.To, cmp.Or(sv.searchError(), "in progress"))
+}
+
+// failedSearch returns a verdict if a service cannot start because its store, or that of one of its group volumes, is
+// unreadable. Otherwise it returns nil. An error that may pass gets placementGrace.
+func (sv *Service) failedSearch(idle time.Duration) *Verdict {
+	if sv.starts() == 0 {
+		return nil
+	}
+	for _, owner := range append([]*Service{sv}, sv.trackedVolumes()...) {
+		f := owner.searchFailure
+		if owner.searchError() == "" || f.time.Before(sv.trial.progressed) { // a repeated deployment gets a new attempt
+			continue
+		}
+		if f.permanent || idle >= placementGrace {
+			to := f.backup.To
+			cause := fmt.Sprintf("it does not start until %s has been checked for its backups: %s", to, f.cause)
+			return &Verdict{Kind: FailureBackupStore, Cause: cause, Remedy: searchRemedy(to)}
+		}
+	}
+	return nil
+}
+
+func searchRemedy(to string) string {
+	if strings.HasPrefix(to, "s3://") {
+		return "check the server and backup.secret, or correct backup.to; for a first deployment, create the bucket"
+	}
+	return fmt.Sprintf("mount the directory on a node whose host_path_volumes allows it, or correct backup.to; "+
+		"for a first deployment, run `mkdir -p %s` there", to)
 }
 
 // refuseForSearch reports whether a service must not create volumes yet, and records why.

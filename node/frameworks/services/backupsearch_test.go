@@ -3,6 +3,7 @@ package services
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"muster/node/frameworks/services/protection"
@@ -164,7 +165,7 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes a")
 	w.createBackedUp("replicated", "")
-	w.s.RecordBackupSearchTimeout(w.now, w.s.BackupSearches()[0])
+	w.s.backups.records["/db"].SearchTimedOut = w.now // as a leader of 0.7.0 does
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "lead", "is db#1 RUNNING", "wait 61s")
 	if w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{}); w.s.Backups()[0].Warning == "" {
@@ -172,6 +173,37 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	}
 	if w.steps("wait 25h"); w.s.Backups()[0].Warning != "" {
 		t.Error("the warning has not expired")
+	}
+}
+
+func TestUnreadableStoreFailsTheDeployment(t *testing.T) {
+	for _, permanent := range []bool{true, false} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes a")
+		w.createBackedUp("replicated", "")
+		verdict := func() *Verdict { return w.s.Summary(w.now, "/db").Verdict }
+		w.s.FailBackupSearch(w.now, w.s.BackupSearches()[0], "no such directory", permanent)
+		if verdict().Failed() != permanent {
+			t.Errorf("permanent: %v: got %+v at first", permanent, verdict())
+		}
+
+		w.steps("wait 11s")
+		w.wantStart("a", false)
+		if v := verdict(); !strings.Contains(v.Cause, "no such directory") || !strings.Contains(v.Remedy, "mkdir -p /") {
+			t.Errorf("permanent: %v: got %+v", permanent, v)
+		}
+
+		_, err := w.s.Deploy(w.now, Update{Services: Change{"/db": new(*w.s.App("/db"))}, Force: true})
+		w.must(err)
+		if verdict().Failed() {
+			t.Errorf("a repeated deployment has failed without another attempt: %+v", verdict())
+		}
+
+		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+		w.wantStart("a", true)
+		if verdict().Failed() {
+			t.Errorf("got %+v after the search", verdict())
+		}
 	}
 }
 

@@ -20,12 +20,11 @@ const (
 // backupRecord is a service's stored backups, with the state that a new leader computes again.
 type backupRecord struct {
 	protection.Backups
-	searchError string
-	next        time.Time
-	timer       *timers.Timer                  // nil until next has been computed
-	definition  definition.Backup              // as advance last saw it
-	retries     map[int]protection.BackupRetry // by index
-	dueSpares   []int                          // indexes whose backups wait for the service to be scaled up
+	next       time.Time
+	timer      *timers.Timer                  // nil until next has been computed
+	definition definition.Backup              // as advance last saw it
+	retries    map[int]protection.BackupRetry // by index
+	dueSpares  []int                          // indexes whose backups wait for the service to be scaled up
 }
 
 func (bs *backupSchedule) load(service string, value []byte) error {

@@ -129,3 +129,15 @@ func TestFirstRestoreRestartsAReaderOfTheEmptyGroupVolume(t *testing.T) {
 		t.Error("the reader keeps running")
 	}
 }
+
+func TestUnreadableStoreOfGroupVolumeFailsTheDeployment(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.deploy(filesBackup)
+	for _, search := range w.s.BackupSearches() {
+		w.s.FailBackupSearch(w.now, search, "no such directory", true)
+	}
+	w.expectLaunch("a", false)
+	if v := w.s.Summary(w.now, "/shop/web").Verdict; v.Kind != FailureBackupStore {
+		t.Errorf("got %+v", v)
+	}
+}

@@ -81,6 +81,7 @@ type Service struct {
 	previousAgents map[int]string // by instance index; not stored; see recordPreviousAgent
 
 	obstacleCache placement.ObstacleCache
+	searchFailure *searchFailure // may be nil
 
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant

@@ -49,6 +49,7 @@ const (
 	FailureUnplaceable FailureKind = "unplaceable" // an idle cluster could not run an instance either
 	FailureNoCapacity  FailureKind = "no-capacity"
 	FailureSelfBlocked FailureKind = "self-blocked"
+	FailureBackupStore FailureKind = "backup-store" // a new volume waits until backup.to can be read
 	FailureStalled     FailureKind = "stalled"
 )
 
@@ -71,6 +72,11 @@ const (
 
 // Failed reports whether the deployment has failed. v may be nil.
 func (v *Verdict) Failed() bool { return v != nil && v.State == VerdictFailed }
+
+// HasSpecificRemedy reports whether a failure has a better remedy than deploying a fix. v may be nil.
+func (v *Verdict) HasSpecificRemedy() bool {
+	return v.Failed() && (v.Kind == FailureSelfBlocked || v.Kind == FailureUnplaceable || v.Kind == FailureBackupStore)
+}
 
 // Pending reports whether the deployment has no result yet. v may be nil.
 func (v *Verdict) Pending() bool { return v != nil && v.State == VerdictPending }
@@ -143,6 +149,9 @@ func (sv *Service) findFailure(now time.Time, instances []*Instance, obstacle *p
 // findEndlessWait is the part of findFailure for a deployment in which nothing happens.
 func (sv *Service) findEndlessWait(now time.Time, instances []*Instance, obstacle *placement.Obstacle) *Verdict {
 	idle := now.Sub(sv.idleSince())
+	if failure := sv.failedSearch(idle); failure != nil {
+		return failure
+	}
 	if obstacle.Final() && idle >= placementGrace {
 		return &Verdict{Kind: FailureUnplaceable, Cause: obstacle.Cause, Remedy: obstacle.Remedy}
 	}

@@ -17,7 +17,7 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 	}
 	if a.Obstacle != nil {
 		r.ObstacleRemedy = a.Obstacle.Remedy
-	} else if a.Verdict.Failed() && a.Verdict.Kind == services.FailureSelfBlocked {
+	} else if a.Verdict.HasSpecificRemedy() {
 		r.ObstacleRemedy = a.Verdict.Remedy
 	}
 	if a.condition == ConditionRunning && !r.Failed {

@@ -2,7 +2,6 @@ package mover
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,51 +12,37 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
 )
 
 const (
-	// searchTimeout limits one attempt. It is also how long a service without backup.onLoss waits for its store.
-	searchTimeout    = 30 * time.Second
+	searchTimeout    = 30 * time.Second // of one attempt
 	searchRetryDelay = 5 * time.Second
 )
 
-// runSearch lists the backups of a new service. If the store cannot be read, only a service with backup.onLoss keeps
-// waiting, because other definitions have never depended on their store for a start. Every service waits if the
-// store has too many hosts.
+// runSearch makes one attempt to list the backups of a new service. The service waits until one succeeds, because a
+// store that cannot be read may hold its data. Unless a result is stored, the search runs again with the current nodes.
 func (w *Worker) runSearch(ctx context.Context, search protection.BackupSearch) {
-	began := time.Now()
-	found, untrusted, err := w.searchBackups(ctx, search)
-	for err != nil && ctx.Err() == nil {
-		mustWait := search.Backup.OnLoss != "" || errors.Is(err, protection.ErrTooManyHosts)
-		if !mustWait && time.Since(began) >= searchTimeout {
-			w.cfg.Log.Error("failed to check for existing backups; the service may start empty",
-				"service", search.Service, "err", err)
-			break
-		}
-		why := err.Error()
-		if w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-			s.FailBackupSearch(search, why)
-			return nil
-		}) != nil || sleep(ctx, searchRetryDelay) != nil || mustWait {
-			return // the search starts again, with the current nodes
-		}
-		found, untrusted, err = w.searchBackups(ctx, search)
-	}
+	found, untrusted, failure := w.searchBackups(ctx, search)
 	if ctx.Err() != nil {
 		return
 	}
-	// If the result is not stored, the search runs again.
-	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		if err != nil {
-			s.RecordBackupSearchTimeout(now, search)
+
+	err := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		if failure != nil {
+			s.FailBackupSearch(now, search, failure.Error(), outcomeOf(failure) == protection.FailedPermanently)
+		} else {
+			s.FinishBackupSearch(now, search, found, untrusted...)
 		}
-		s.FinishBackupSearch(now, search, found, untrusted...)
 		return nil
 	})
+	if err == nil && failure != nil {
+		_ = sleep(ctx, searchRetryDelay) // fails only if the search has been canceled
+	}
 }
 
-// searchBackups lists a bucket on the leader, which has the credentials, and a directory on all nodes. On error, it
-// returns the backups that it has found.
+// searchBackups lists a bucket on the leader, which has the credentials, and a directory on all nodes. A node may
+// lack the directory, but at least one must have it.
 func (w *Worker) searchBackups(
 	ctx context.Context, search protection.BackupSearch,
 ) (found, untrusted []backups.Backup, err error) {
@@ -70,7 +55,7 @@ func (w *Worker) searchBackups(
 	if strings.HasPrefix(store.Location, "s3://") {
 		found, err = w.listOn(ctx, Leader, search.Service, store)
 		if err != nil {
-			return found, nil, err
+			return nil, nil, err
 		}
 		return found, nil, search.CheckHosts(found)
 	}
@@ -78,19 +63,25 @@ func (w *Worker) searchBackups(
 	for _, n := range search.Nodes {
 		nodes = append(nodes, Node{n.Agent, n.Host})
 	}
-	lists := make([][]backups.Backup, len(nodes))
+	lists, errs := make([][]backups.Backup, len(nodes)), make([]error, len(nodes))
 	var listing errgroup.Group
 	listing.SetLimit(maxListings)
 	for n, node := range nodes {
-		listing.Go(func() (err error) {
-			lists[n], err = w.listOn(ctx, node, search.Service, store)
-			if err != nil && outcomeOf(err) == protection.FailedPermanently {
+		listing.Go(func() error {
+			lists[n], errs[n] = w.listOn(ctx, node, search.Service, store)
+			if errs[n] != nil && outcomeOf(errs[n]) == protection.FailedPermanently {
 				return nil // the node has no such directory, or cannot ever list it
 			}
-			return err
+			return errs[n]
 		})
 	}
-	err = listing.Wait()
+	if err := listing.Wait(); err != nil {
+		return nil, nil, err
+	}
+	if !slices.Contains(errs, nil) {
+		return nil, nil, &wire.Error{Message: joinFirst(errs).Error(), Permanent: true}
+	}
+
 	longest := 0
 	for n, list := range lists {
 		if len(list) > len(lists[longest]) {
@@ -104,8 +95,8 @@ func (w *Worker) searchBackups(
 			}
 		}
 	}
-	if err := search.CheckHosts(slices.Concat(lists...)); err != nil { // takes precedence, because it never times out
+	if err := search.CheckHosts(slices.Concat(lists...)); err != nil {
 		return nil, nil, fmt.Errorf("%w (%s lists the most backups)", err, nodes[longest].Host)
 	}
-	return found, untrusted, err
+	return found, untrusted, nil
 }

@@ -32,24 +32,52 @@ func schedulerWithNewService(onLoss string) *services.Scheduler {
 	return must(services.New([32]byte{}, stored, placementtest.EmptyPolicy()))
 }
 
-func TestUnreadableStoreHoldsOnlyServicesWithOnLoss(t *testing.T) {
-	for onLoss, want := range map[string]int{"": 0, "wait": 1, "restore": 1} {
+func TestServiceWaitsUntilItsStoreHasBeenRead(t *testing.T) {
+	missing := wire.Event{Error: &wire.Error{Message: "no such directory", Permanent: true}}
+	for name, test := range map[string]struct {
+		responses map[string]wire.Event // by agent, where "" is the leader; the others are unreachable
+		waits     bool
+	}{
+		"unreachable":          {nil, true},
+		"missing everywhere":   {map[string]wire.Event{"": missing, "a": missing}, true},
+		"one node unreachable": {map[string]wire.Event{"": {Result: &wire.Result{}}}, true},
+		"empty on one node":    {map[string]wire.Event{"": missing, "a": {Result: &wire.Result{}}}, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, began := schedulerWithNewService(onLoss), time.Now()
-			w := New(Config{
-				Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
-				Peer: func(string) string { return "peer" }, Term: func() uint64 { return 1 },
-				Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.New("unreachable") },
-				Log:  slog.New(slog.DiscardHandler),
-			})
-			for s.Tick(began); len(s.BackupSearches()) > 0 && time.Since(began) < time.Hour; {
-				w.runSearch(t.Context(), s.BackupSearches()[0])
+			s, w := schedulerWithNewService(""), workerWithResponses(test.responses)
+			w.cfg.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
+			began := time.Now()
+			s.Tick(began)
+			for len(s.BackupSearches()) > 0 && time.Since(began) < 5*time.Minute {
+				search := s.BackupSearches()[0]
+				search.Nodes = []placement.Node{{Agent: "a"}}
+				w.runSearch(t.Context(), search)
 			}
-			if got := len(s.BackupSearches()); got != want || time.Since(began) < searchTimeout {
-				t.Errorf("onLoss %q: %d searches are left after %v, want %d", onLoss, got, time.Since(began), want)
+			if waits := len(s.BackupSearches()) > 0; waits != test.waits {
+				t.Errorf("%s: the service waits: %v, want %v", name, waits, test.waits)
 			}
 		})
 	}
+}
+
+// workerWithResponses returns a worker to which each agent sends an error or an empty listing.
+func workerWithResponses(responses map[string]wire.Event) *Worker {
+	w := workerWithListing(nil)
+	w.cfg.Dial = func(_ context.Context, peer string) (net.Conn, error) {
+		response, reachable := responses[peer]
+		if !reachable {
+			return nil, errors.New("unreachable")
+		}
+		client, server := net.Pipe()
+		go func() { _, _ = io.Copy(io.Discard, server) }()
+		go func() { // the search reports a failed write
+			out := wire.NewWriter(server)
+			_, _ = out.Write([]byte("[]"))
+			_ = out.Send(response)
+		}()
+		return client, nil
+	}
+	return w
 }
 
 // workerWithListing returns a worker to which the agent "shop" sends a listing. Other agents send invalid ones.
@@ -118,7 +146,7 @@ func TestSearchWithTooManyHostsNeverFinishes(t *testing.T) {
 		s.App("/db").Replication = "global"
 		s.Tick(time.Now())
 		search := s.BackupSearches()[0]
-		search.Nodes = []placement.Node{{Agent: "broken"}, {Agent: "shop", Host: "shop"}}
+		search.Nodes = []placement.Node{{Agent: "shop", Host: "shop"}}
 		if w.runSearch(t.Context(), search); len(s.BackupSearches()) != 1 {
 			t.Error("the search has finished")
 		}

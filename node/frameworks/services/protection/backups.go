@@ -23,7 +23,7 @@ type Backups struct {
 	Wiped bool `json:"wiped,omitempty"`
 	// WasWiped is set if the record has replaced a Wiped one.
 	WasWiped bool `json:"wasWiped,omitempty"`
-	// SearchTimedOut is when the service stopped waiting for an unreadable store. It is zero once the warning expires.
+	// SearchTimedOut is when a leader of 0.7.0 stopped waiting for an unreadable store, until the warning expires.
 	SearchTimedOut time.Time `json:"searchTimedOut,omitzero"`
 	// FoundHosts lists the hosts that have been matched to each host name in found backups.
 	FoundHosts map[string][]string `json:"foundHosts,omitempty"`
