@@ -22,6 +22,7 @@ import (
 func runCommand() *cobra.Command {
 	c := cli.ServiceCommand("run FILE…", "Create or update jobs from files", cli.AtLeastOneArg("FILE"), applyFiles)
 	deffile.AddFlags(c)
+	cli.AddDryRunFlag(c)
 	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no
 longer in a job's file is removed. This command does not start a job. A job runs when its schedule is due,
 after its dependencies, or with "muster job start".
@@ -77,6 +78,10 @@ func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
 		noteRejections(c, nodes, defs)
 		return err
 	}
+	if cli.IsDryRun(c) {
+		return showPlan(c, nodes, defs)
+	}
+
 	var applied []appliedJob
 	for _, def := range defs {
 		j, err := applyJob(c, nodes, def)
@@ -110,7 +115,7 @@ func noteRejections(c *cobra.Command, nodes *client.Client, defs []deffile.Defin
 	for _, def := range defs {
 		fields := maps.Clone(def.Fields)
 		delete(fields, "dependencies") // they may name the jobs that were not applied
-		err := nodes.SendJSON(c.Context(), http.MethodPost, "/v0/scheduled-jobs/plan", fields, nil)
+		err := nodes.SendJSON(c.Context(), http.MethodPost, planPath, fields, nil)
 		if !isRejection(err) {
 			continue
 		}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -54,7 +55,28 @@ func showPlan(c *cobra.Command, nodes *client.Client, definitions []any) error {
 	if err != nil {
 		return err
 	}
-	return cli.Send(c, nodes, http.MethodPut, planPath+assumed, definitions, printPlan)
+
+	var p plan
+	if err := nodes.SendJSON(c.Context(), http.MethodPut, planPath+assumed, definitions, &p); err != nil {
+		return err
+	}
+	if err := output.Show(c, p, func(out *output.Printer) { printPlan(out, p) }); err != nil {
+		return err
+	}
+	return checkObstacles(c, p.Changes)
+}
+
+// checkObstacles returns an error for the services whose deployment would fail because no node can run them.
+func checkObstacles(c *cobra.Command, changes []marathon.DefinitionChange) error {
+	var failures []error
+	for _, change := range changes {
+		if change.Obstacle.Final() {
+			failures = append(failures, fmt.Errorf("%s: the deployment would fail: %v", change.ID, change.Obstacle))
+		} else if change.Obstacle != nil {
+			output.Notef(c, "warning: %s cannot start yet: %v", change.ID, change.Obstacle)
+		}
+	}
+	return errors.Join(failures...)
 }
 
 func printPlan(out *output.Printer, p plan) {

@@ -3,6 +3,7 @@ package service
 import (
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -26,5 +27,20 @@ func TestPlanShowsChangedFields(t *testing.T) {
 `
 	if err != nil || got != want {
 		t.Errorf("got %v\n%s", err, got)
+	}
+}
+
+func TestPlanFailsIfNoNodeCanEverRunAService(t *testing.T) {
+	for awaitsNodes, fails := range map[string]bool{"false": true, "true": false} {
+		got, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"changes": [{"id": "/web", "after": {},
+				"obstacle": {"cause": "too large", "remedy": "shrink it", "awaitsNodes": `+awaitsNodes+`}}]}`)
+		}, "id: web", "run", "--dry-run", "-")
+		if (err != nil) != fails || !strings.Contains(got, "+ /web (new)") {
+			t.Errorf("awaitsNodes %s: got %v\n%s", awaitsNodes, err, got)
+		}
+		if err != nil && !strings.Contains(err.Error(), "/web: the deployment would fail: too large; shrink it") {
+			t.Errorf("got %v", err)
+		}
 	}
 }

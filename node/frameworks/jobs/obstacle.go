@@ -27,6 +27,21 @@ func (s *Scheduler) obstacle(r *run) *placement.Obstacle {
 	return placement.QuotaObstacle(group, r.quotaCost(tasks))
 }
 
+// PlannedObstacle returns why the nodes could never start a run of a definition, or nil. It ignores the image, because
+// a plan starts no lookups.
+func (s *Scheduler) PlannedObstacle(def *Job) (*placement.Obstacle, error) {
+	t, err := s.newTemplate(def)
+	if err != nil {
+		return nil, err
+	}
+
+	w := placement.Waiting{App: t.app, Tasks: 1}
+	if def.Run.StartTogether {
+		w.Tasks = def.Run.count()
+	}
+	return s.obstacleFinder.Find(s.policy, w, &t.obstacleCache), nil
+}
+
 // explainWait is like waitReason, but prefers the causes that free nodes would not remove. On a busy cluster, the last
 // offers do not reveal them.
 func (s *Scheduler) explainWait(r *run, holders placement.Holders) (string, *placement.Obstacle) {

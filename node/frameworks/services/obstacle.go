@@ -32,6 +32,32 @@ func (sv *Service) obstacle() *placement.Obstacle {
 	return placement.QuotaObstacle(group, placement.QuotaCost(a).Times(tasks))
 }
 
+// PlannedObstacle returns why the nodes could never run all instances of a definition from Preview, or nil. It ignores
+// images, because a preview starts no lookups. a may be nil.
+func (s *Scheduler) PlannedObstacle(a *definition.App) *placement.Obstacle {
+	if a == nil || (!a.IsGlobal() && a.Instances <= s.countResidents(a.ID)) { // no instance needs a node
+		return nil
+	}
+
+	w := placement.Waiting{App: a, Tasks: instancesAtOnce(a)}
+	found := s.obstacleFinder.Find(s.policy, w, new(placement.ObstacleCache))
+	if found != nil && a.IsGlobal() && found.Kind == placement.ObstacleConstraints { // it may precede its nodes
+		return nil
+	}
+	return found
+}
+
+func (s *Scheduler) countResidents(id string) (n int) {
+	if sv := s.services[id]; sv != nil {
+		for _, i := range sv.Instances {
+			if i.Resident() {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // instancesAtOnce returns how many instances must certainly run at the same time.
 func instancesAtOnce(a *definition.App) int {
 	if a.IsGlobal() || a.Autoscale != nil || !a.RestartsAfterExit(false) {

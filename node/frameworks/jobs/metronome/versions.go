@@ -135,11 +135,20 @@ func planJob(r *request) (int, any, error) {
 		}
 	}
 	after, err := file{job, schedules}.text(r)
+	if err != nil {
+		return 0, nil, err
+	}
 	changes := []map[string]string{}
 	if before != after {
 		changes = append(changes, map[string]string{"id": job.ID, "beforeText": before, "afterText": after})
 	}
-	return http.StatusOK, map[string]any{"changes": changes}, err
+
+	plan := map[string]any{"changes": changes}
+	obstacle, err := r.scheduler.PlannedObstacle(job)
+	if obstacle != nil {
+		plan["obstacle"] = obstacle
+	}
+	return http.StatusOK, plan, err
 }
 
 type versionView struct {

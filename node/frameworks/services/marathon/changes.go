@@ -22,6 +22,8 @@ type DefinitionChange struct {
 
 	MovedTags []string `json:"movedTags,omitempty"` // the service gets the images that were pushed under these tags
 
+	Obstacle *placement.Obstacle `json:"obstacle,omitempty"` // why the present nodes cannot run After
+
 	// With the parameter format=yaml, these fields hold Before and After as YAML without default values.
 	BeforeText string `json:"beforeText,omitempty"`
 	AfterText  string `json:"afterText,omitempty"`
@@ -40,7 +42,7 @@ func changesOf(s *services.Scheduler, now time.Time, u services.Update) ([]Defin
 		if before != after && (before == nil || after == nil || !before.Equal(after) || len(moved) > 0) {
 			changes = append(changes, DefinitionChange{
 				ID: id, Before: unversioned(before), After: unversioned(after), Reach: reachOf(s, id, before, after),
-				MovedTags: moved,
+				MovedTags: moved, Obstacle: s.PlannedObstacle(after),
 			})
 		}
 	}
