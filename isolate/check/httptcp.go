@@ -9,7 +9,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -70,18 +72,32 @@ func tcpStatus(succeeded bool) *mesos.CheckStatusInfo {
 	}
 }
 
-// HTTP returns a probe that sends a GET request. It follows redirects and does not verify certificates, like the `curl
-// -L -k` that Mesos's executors run.
+// Request describes the GET request of an HTTP probe.
+type Request struct {
+	Scheme   string
+	Port     uint32
+	Path     string
+	Protocol mesos.NetworkInfo_Protocol // [IPv4]
+
+	SameOrigin bool // a redirect to another scheme, host or port is the result, and is not followed
+}
+
+// HTTP returns a probe that sends a GET request. By default, it follows redirects and does not verify certificates, like
+// the `curl -L -k` that Mesos's executors run.
 // Mesos: src/checks/checker_process.cpp, httpCheckCommand.
-func (n Network) HTTP(scheme string, port uint32, path string, protocol mesos.NetworkInfo_Protocol) Probe {
-	url := scheme + "://" + net.JoinHostPort(loopback(protocol).String(), strconv.FormatUint(uint64(port), 10)) + path
+func (n Network) HTTP(r Request) Probe {
+	address := net.JoinHostPort(loopback(r.Protocol).String(), strconv.FormatUint(uint64(r.Port), 10))
+	url := r.Scheme + "://" + address + r.Path
 	client := &http.Client{
 		Transport: &http.Transport{
 			DialContext:       n.dialName,
 			DisableKeepAlives: true, // a connection that was idle for a whole interval may be dead
 			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 		},
-		CheckRedirect: func(_ *http.Request, via []*http.Request) error {
+		CheckRedirect: func(next *http.Request, via []*http.Request) error {
+			if r.SameOrigin && origin(next.URL) != origin(via[0].URL) {
+				return http.ErrUseLastResponse
+			}
 			if len(via) > maxRedirects {
 				return fmt.Errorf("redirected more than %d times", maxRedirects)
 			}
@@ -89,8 +105,8 @@ func (n Network) HTTP(scheme string, port uint32, path string, protocol mesos.Ne
 		},
 	}
 	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
-		if port > 65535 {
-			return nil, fmt.Errorf("invalid port number %d", port)
+		if r.Port > 65535 {
+			return nil, fmt.Errorf("invalid port number %d", r.Port)
 		}
 		code, err := get(ctx, client, url)
 		if err != nil {
@@ -100,6 +116,15 @@ func (n Network) HTTP(scheme string, port uint32, path string, protocol mesos.Ne
 			Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: proto.Uint32(uint32(code))},
 		}, nil
 	}
+}
+
+// origin returns a URL's scheme, host and port, without a default port.
+func origin(u *url.URL) string {
+	defaultPort := ":80"
+	if u.Scheme == "https" {
+		defaultPort = ":443"
+	}
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
 }
 
 // get sends a GET request, reads the response body up to maxBody, and returns the status code.

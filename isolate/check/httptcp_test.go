@@ -92,7 +92,7 @@ func TestHTTPProbe(t *testing.T) {
 		{"no URL", "http", portOf(t, plain), "/%zz", 0, "invalid URL escape"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s, err := here().HTTP(c.scheme, c.port, c.path, v4)(t.Context())
+			s, err := here().HTTP(Request{Scheme: c.scheme, Port: c.port, Path: c.path})(t.Context())
 			if c.err != "" {
 				if err == nil || !strings.Contains(err.Error(), c.err) || errors.Is(err, ErrUnavailable) {
 					t.Errorf("%v, %v, want %s", s, err, c.err)
@@ -106,6 +106,57 @@ func TestHTTPProbe(t *testing.T) {
 	}
 }
 
+// statusCodes returns the results of a check and of a health check that send the same request.
+func statusCodes(t *testing.T, r Request) (codes [2]uint32) {
+	t.Helper()
+	runtime.LockOSThread() // keeps this thread in the test's network namespace
+	defer runtime.UnlockOSThread()
+	target := Target{PID: unix.Gettid()}
+	check := target.CheckProbe(&mesos.CheckInfo{
+		Type: mesos.CheckInfo_HTTP.Enum(),
+		Http: &mesos.CheckInfo_Http{Port: &r.Port, Path: &r.Path, SameOrigin: &r.SameOrigin},
+	})
+	health := target.HealthProbe(&mesos.HealthCheck{
+		Type: mesos.HealthCheck_HTTP.Enum(),
+		Http: &mesos.HealthCheck_HTTPCheckInfo{Port: &r.Port, Path: &r.Path, SameOrigin: &r.SameOrigin},
+	})
+	for n, probe := range []Probe{check, health} {
+		status, err := probe(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		codes[n] = status.GetHttp().GetStatusCode()
+	}
+	return codes
+}
+
+func TestSameOriginProbeDoesNotLeaveTheServer(t *testing.T) {
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		locations := map[string]string{
+			"/relative": "/failing", "/absolute": "http://" + r.Host + "/failing",
+			"/https": "https://" + r.Host + "/", "/other": other.URL, "/login": "/other",
+		}
+		if to := locations[r.URL.Path]; to != "" {
+			http.Redirect(w, r, to, http.StatusFound)
+			return
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+
+	for path, want := range map[string]uint32{"/relative": 503, "/absolute": 503, "/https": 302, "/other": 302, "/login": 302} {
+		got := statusCodes(t, Request{Port: portOf(t, server), Path: path, SameOrigin: true})
+		if got != [2]uint32{want, want} {
+			t.Errorf("%s: got %v, want %d", path, got, want)
+		}
+	}
+	if got := statusCodes(t, Request{Port: portOf(t, server), Path: "/other"}); got != [2]uint32{404, 404} {
+		t.Errorf("got %v, want a framework's probe to follow the redirect", got)
+	}
+}
+
 func TestHTTPProbeOfUnresponsiveServerTimesOut(t *testing.T) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -114,7 +165,7 @@ func TestHTTPProbeOfUnresponsiveServerTimesOut(t *testing.T) {
 	defer l.Close() // never accepts, but the kernel completes the handshake
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if s, err := here().HTTP("http", uint32(l.Addr().(*net.TCPAddr).Port), "/", v4)(ctx); err == nil {
+	if s, err := here().HTTP(Request{Scheme: "http", Port: uint32(l.Addr().(*net.TCPAddr).Port), Path: "/"})(ctx); err == nil {
 		t.Errorf("%v", s)
 	}
 }
@@ -158,11 +209,11 @@ func TestProbesReachAdvertisedAddress(t *testing.T) {
 	if s, err := n.TCP(port, v4)(t.Context()); err != nil || !s.GetTcp().GetSucceeded() {
 		t.Errorf("TCP: %v, %v", s, err)
 	}
-	if s, err := n.HTTP("http", port, "/", v4)(t.Context()); err != nil || s.GetHttp().GetStatusCode() != 404 {
+	if s, err := n.HTTP(Request{Scheme: "http", Port: port, Path: "/"})(t.Context()); err != nil || s.GetHttp().GetStatusCode() != 404 {
 		t.Errorf("HTTP: %v, %v", s, err)
 	}
 	server.Close()
-	for _, probe := range []Probe{n.tcpHealth(port, v4), n.HTTP("http", port, "/", v4)} {
+	for _, probe := range []Probe{n.tcpHealth(port, v4), n.HTTP(Request{Scheme: "http", Port: port, Path: "/"})} {
 		_, err := probe(t.Context())
 		for _, address := range []string{"127.0.0.1:", "127.0.0.7:"} {
 			if err == nil || !strings.Contains(err.Error(), "connect to "+address) {
@@ -215,7 +266,7 @@ func TestProbesEnterTheNetworkOfTheContainer(t *testing.T) {
 			t.Fatalf("outside: %v, %v", s, err)
 		}
 	}
-	if s, err := n.HTTP("http", port, "/", v4)(t.Context()); err != nil || s.GetHttp().GetStatusCode() != 418 {
+	if s, err := n.HTTP(Request{Scheme: "http", Port: port, Path: "/"})(t.Context()); err != nil || s.GetHttp().GetStatusCode() != 418 {
 		t.Errorf("%v, %v", s, err)
 	}
 }
@@ -272,7 +323,7 @@ func TestProbeOfMissingNamespaceIsUnavailable(t *testing.T) {
 	if _, err := n.TCP(80, v4)(t.Context()); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("TCP: %v", err)
 	}
-	if _, err := n.HTTP("http", 80, "/", v4)(t.Context()); !errors.Is(err, ErrUnavailable) {
+	if _, err := n.HTTP(Request{Scheme: "http", Port: 80, Path: "/"})(t.Context()); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("HTTP: %v", err)
 	}
 }

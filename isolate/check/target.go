@@ -39,7 +39,10 @@ func (t Target) CheckProbe(c *mesos.CheckInfo) Probe {
 		return t.command(c.GetCommand().GetCommand())
 	case mesos.CheckInfo_HTTP:
 		http := c.GetHttp()
-		return t.network().HTTP(http.GetScheme(), http.GetPort(), http.GetPath(), mesos.NetworkInfo_IPv4)
+		return t.network().HTTP(Request{
+			Scheme: http.GetScheme(), Port: http.GetPort(), Path: http.GetPath(),
+			SameOrigin: http.GetSameOrigin(),
+		})
 	case mesos.CheckInfo_TCP:
 		return t.network().TCP(c.GetTcp().GetPort(), mesos.NetworkInfo_IPv4)
 	}
@@ -53,7 +56,10 @@ func (t Target) HealthProbe(h *mesos.HealthCheck) Probe {
 		return t.command(h.GetCommand())
 	case mesos.HealthCheck_HTTP:
 		http := h.GetHttp()
-		return t.network().HTTP(cmp.Or(http.GetScheme(), "http"), http.GetPort(), http.GetPath(), http.GetProtocol())
+		return t.network().HTTP(Request{
+			Scheme: cmp.Or(http.GetScheme(), "http"), Port: http.GetPort(), Path: http.GetPath(),
+			Protocol: http.GetProtocol(), SameOrigin: http.GetSameOrigin(),
+		})
 	case mesos.HealthCheck_TCP:
 		return t.network().tcpHealth(h.GetTcp().GetPort(), h.GetTcp().GetProtocol())
 	}

@@ -47,6 +47,9 @@ func (h *HealthCheck) Told() *HealthCheck {
 	}
 	h = proto.CloneOf(h)
 	h.Command, h.Further, h.LeaveRunning = command, nil, nil
+	if h.Http != nil {
+		h.Http.SameOrigin = nil
+	}
 	return h
 }
 

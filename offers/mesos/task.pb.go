@@ -2317,7 +2317,9 @@ type CheckInfo_Http struct {
 	Port  *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
 	Path  *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
 	// "http" or "https". Not in Mesos.
-	Scheme        *string `protobuf:"bytes,1000,opt,name=scheme,def=http" json:"scheme,omitempty"`
+	Scheme *string `protobuf:"bytes,1000,opt,name=scheme,def=http" json:"scheme,omitempty"`
+	// As in HealthCheck.HTTPCheckInfo. Not in Mesos.
+	SameOrigin    *bool `protobuf:"varint,1001,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2378,6 +2380,13 @@ func (x *CheckInfo_Http) GetScheme() string {
 	return Default_CheckInfo_Http_Scheme
 }
 
+func (x *CheckInfo_Http) GetSameOrigin() bool {
+	if x != nil && x.SameOrigin != nil {
+		return *x.SameOrigin
+	}
+	return false
+}
+
 type CheckInfo_Tcp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Port          *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
@@ -2423,12 +2432,14 @@ func (x *CheckInfo_Tcp) GetPort() uint32 {
 }
 
 type HealthCheck_HTTPCheckInfo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,5,opt,name=protocol,enum=mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
-	Scheme        *string                `protobuf:"bytes,3,opt,name=scheme" json:"scheme,omitempty"`
-	Port          *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
-	Path          *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
-	Statuses      []uint32               `protobuf:"varint,4,rep,name=statuses" json:"statuses,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Protocol *NetworkInfo_Protocol  `protobuf:"varint,5,opt,name=protocol,enum=mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
+	Scheme   *string                `protobuf:"bytes,3,opt,name=scheme" json:"scheme,omitempty"`
+	Port     *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
+	Path     *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
+	Statuses []uint32               `protobuf:"varint,4,rep,name=statuses" json:"statuses,omitempty"`
+	// If true, a redirect to another scheme, host or port is the result, and is not followed. Not in Mesos.
+	SameOrigin    *bool `protobuf:"varint,1000,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2501,6 +2512,13 @@ func (x *HealthCheck_HTTPCheckInfo) GetStatuses() []uint32 {
 		return x.Statuses
 	}
 	return nil
+}
+
+func (x *HealthCheck_HTTPCheckInfo) GetSameOrigin() bool {
+	if x != nil && x.SameOrigin != nil {
+		return *x.SameOrigin
+	}
+	return false
 }
 
 type HealthCheck_TCPCheckInfo struct {
@@ -2777,7 +2795,7 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\vstatus_code\x18\x01 \x01(\rR\n" +
 	"statusCode\x1a#\n" +
 	"\x03Tcp\x12\x1c\n" +
-	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xd7\x04\n" +
+	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xf9\x04\n" +
 	"\tCheckInfo\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.mesos.v1.CheckInfo.TypeR\x04type\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.mesos.v1.CheckInfo.CommandR\acommand\x12,\n" +
@@ -2788,18 +2806,20 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\x0ftimeout_seconds\x18\x06 \x01(\x01:\x0220R\x0etimeoutSeconds\x12,\n" +
 	"\x06second\x18\xe8\a \x01(\v2\x13.mesos.v1.CheckInfoR\x06second\x1a:\n" +
 	"\aCommand\x12/\n" +
-	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1aM\n" +
+	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1ao\n" +
 	"\x04Http\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
-	"\x06scheme\x18\xe8\a \x01(\t:\x04httpR\x06scheme\x1a\x19\n" +
+	"\x06scheme\x18\xe8\a \x01(\t:\x04httpR\x06scheme\x12 \n" +
+	"\vsame_origin\x18\xe9\a \x01(\bR\n" +
+	"sameOrigin\x1a\x19\n" +
 	"\x03Tcp\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\"3\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aCOMMAND\x10\x01\x12\b\n" +
 	"\x04HTTP\x10\x02\x12\a\n" +
-	"\x03TCP\x10\x03\"\xa8\a\n" +
+	"\x03TCP\x10\x03\"\xca\a\n" +
 	"\vHealthCheck\x12'\n" +
 	"\rdelay_seconds\x18\x02 \x01(\x01:\x0215R\fdelaySeconds\x12-\n" +
 	"\x10interval_seconds\x18\x03 \x01(\x01:\x0210R\x0fintervalSeconds\x12+\n" +
@@ -2812,13 +2832,15 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\x03tcp\x18\t \x01(\v2\".mesos.v1.HealthCheck.TCPCheckInfoR\x03tcp\x120\n" +
 	"\afurther\x18\xe8\a \x03(\v2\x15.mesos.v1.HealthCheckR\afurther\x12$\n" +
 	"\rleave_running\x18\xe9\a \x01(\bR\fleaveRunning\x125\n" +
-	"\x16start_interval_seconds\x18\xea\a \x01(\x01R\x14startIntervalSeconds\x1a\xad\x01\n" +
+	"\x16start_interval_seconds\x18\xea\a \x01(\x01R\x14startIntervalSeconds\x1a\xcf\x01\n" +
 	"\rHTTPCheckInfo\x12@\n" +
 	"\bprotocol\x18\x05 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x12\x16\n" +
 	"\x06scheme\x18\x03 \x01(\tR\x06scheme\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
-	"\bstatuses\x18\x04 \x03(\rR\bstatuses\x1ad\n" +
+	"\bstatuses\x18\x04 \x03(\rR\bstatuses\x12 \n" +
+	"\vsame_origin\x18\xe8\a \x01(\bR\n" +
+	"sameOrigin\x1ad\n" +
 	"\fTCPCheckInfo\x12@\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\"3\n" +

@@ -109,7 +109,7 @@ func healthCheckPort(h definition.HealthCheck, ports []taskPort, mesosSide bool)
 func httpHealthCheck(scheme string, port uint32, path string) *mesos.HealthCheck_HTTPCheckInfo {
 	return &mesos.HealthCheck_HTTPCheckInfo{
 		Scheme: proto.String(strings.ToLower(cmp.Or(scheme, "http"))), Port: &port,
-		Path: proto.String(definition.RequestPath(path)),
+		Path: proto.String(definition.RequestPath(path)), SameOrigin: proto.Bool(true),
 	}
 }
 
@@ -163,7 +163,7 @@ func newCheck(interval, timeout, delay float64) *mesos.CheckInfo {
 }
 
 func httpCheck(scheme string, port uint32, path string) *mesos.CheckInfo_Http {
-	c := &mesos.CheckInfo_Http{Port: &port, Path: proto.String(definition.RequestPath(path))}
+	c := &mesos.CheckInfo_Http{Port: &port, Path: proto.String(definition.RequestPath(path)), SameOrigin: proto.Bool(true)}
 	if strings.EqualFold(scheme, "https") {
 		c.Scheme = proto.String("https")
 	}

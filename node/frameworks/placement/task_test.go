@@ -44,6 +44,16 @@ func TestReadinessCheckAndCheckRunTogether(t *testing.T) {
 	}
 }
 
+func TestChecksDoNotFollowRedirectsToOtherServers(t *testing.T) {
+	task := sampleTask(t, "/shop/web")
+	if !task.GetHealthCheck().GetHttp().GetSameOrigin() || !task.GetCheck().GetHttp().GetSameOrigin() {
+		t.Errorf("got %v and %v, want same_origin in both", task.GetHealthCheck(), task.GetCheck())
+	}
+	if shown := task.GetHealthCheck().Told(); shown.GetHttp().SameOrigin != nil {
+		t.Errorf("Mesos clients get a field that they do not know: %v", shown)
+	}
+}
+
 func TestAgentChecksTheTaskOfACustomExecutor(t *testing.T) {
 	task := sampleTask(t, "/db")
 	if !task.GetAgentRunsChecks() || task.GetHealthCheck().GetHttp().GetPort() != firstAssignedContainerPort {
