@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -52,7 +53,7 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 		h.reported, h.failures = proto.Bool(true), 0
 		return Verdict{Healthy: true}, report
 	}
-	if h.inGracePeriod(now) {
+	if h.isStarting(now) {
 		return Verdict{Reason: err.Error()}, false
 	}
 	h.failures++
@@ -63,8 +64,8 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 	return Verdict{Failures: h.failures, Fatal: h.failures >= h.maxFailures, Reason: err.Error()}, true
 }
 
-// inGracePeriod reports whether failures are still ignored. The first success ends the grace period.
-func (h *Health) inGracePeriod(now time.Time) bool { return h.reported == nil && !now.After(h.grace) }
+// isStarting reports whether failures are still ignored. The first success ends the grace period.
+func (h *Health) isStarting(now time.Time) bool { return h.reported == nil && !now.After(h.grace) }
 
 // failureOf returns an error if the probe result counts as a failure.
 func failureOf(s *mesos.CheckStatusInfo) error {
@@ -104,14 +105,34 @@ func EmptyStatus(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
 type Check struct {
 	kind     mesos.CheckInfo_Type
 	reported *mesos.CheckStatusInfo
+
+	statuses  []uint32  // HTTP statuses that count as a success; if empty, those of a health check
+	began     time.Time // when the container started
+	succeeded bool      // at least once
 }
 
-// NewCheck returns a Check. reported is the status that was last reported, or nil if there was no report yet.
-func NewCheck(c *mesos.CheckInfo, reported *mesos.CheckStatusInfo) *Check {
+// maxStartPeriod limits how long a check that never succeeds runs at its start interval.
+const maxStartPeriod = 5 * time.Minute
+
+// NewCheck returns the Check of a container that started at the time began. reported is the status that was last
+// reported, or nil if there was no report yet.
+func NewCheck(c *mesos.CheckInfo, began time.Time, reported *mesos.CheckStatusInfo) *Check {
 	if reported == nil {
 		reported = EmptyStatus(c.GetType())
 	}
-	return &Check{kind: c.GetType(), reported: reported}
+	return &Check{kind: c.GetType(), reported: reported, statuses: c.GetHttp().GetStatuses(), began: began}
+}
+
+// isStarting reports whether the container is still starting. The first success ends that period.
+func (c *Check) isStarting(now time.Time) bool {
+	return !c.succeeded && now.Sub(c.began) < maxStartPeriod
+}
+
+func (c *Check) isSuccess(status *mesos.CheckStatusInfo) bool {
+	if len(c.statuses) > 0 {
+		return slices.Contains(c.statuses, status.GetHttp().GetStatusCode())
+	}
+	return failureOf(status) == nil
 }
 
 // Observe records a probe result and returns the status to report, or nil if it has not changed. A probe error results
@@ -119,6 +140,8 @@ func NewCheck(c *mesos.CheckInfo, reported *mesos.CheckStatusInfo) *Check {
 func (c *Check) Observe(status *mesos.CheckStatusInfo, err error) *mesos.CheckStatusInfo {
 	if err != nil {
 		status = EmptyStatus(c.kind)
+	} else if c.isSuccess(status) {
+		c.succeeded = true
 	}
 	if proto.Equal(status, c.reported) {
 		return nil

@@ -78,7 +78,7 @@ func TestHealthClassifiesProbeResults(t *testing.T) {
 }
 
 func TestCheckReportsOnlyChanges(t *testing.T) {
-	c := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, nil)
+	c := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, time.Time{}, nil)
 	failed := errors.New("timed out")
 	for i, step := range []struct {
 		status *mesos.CheckStatusInfo
@@ -93,7 +93,7 @@ func TestCheckReportsOnlyChanges(t *testing.T) {
 			t.Errorf("step %d: got %v, want %v", i, got, step.want)
 		}
 	}
-	if got := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, exited(3)).Observe(exited(3), nil); got != nil {
+	if got := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, time.Time{}, exited(3)).Observe(exited(3), nil); got != nil {
 		t.Errorf("an unchanged check result was reported again after a restart, want nil: %v", got)
 	}
 }

@@ -51,19 +51,31 @@ type Schedule struct {
 	Interval time.Duration // time from the end of one probe to the start of the next; at least 100 ms
 	Timeout  time.Duration // time limit for one probe; 0 means none
 
-	startInterval time.Duration // if positive, replaces Interval during the grace period of health
-	health        *Health       // only Run's goroutine may update it
+	startInterval time.Duration // if positive, replaces Interval while the container is starting
+	results       observer      // only Run's goroutine may update it
 }
+
+// observer is a Health or a Check.
+type observer interface{ isStarting(now time.Time) bool }
 
 // HealthSchedule returns the plan of a health check whose results are observed by health.
 func HealthSchedule(h *mesos.HealthCheck, health *Health) Schedule {
 	p := ScheduleOf(h)
-	p.startInterval, p.health = seconds(h.GetStartIntervalSeconds()), health
+	p.startInterval = seconds(h.GetStartIntervalSeconds())
+	p.results = health
+	return p
+}
+
+// GeneralSchedule returns the plan of a CheckInfo whose results are observed by check.
+func GeneralSchedule(c *mesos.CheckInfo, check *Check) Schedule {
+	p := ScheduleOf(c)
+	p.startInterval = seconds(c.GetStartIntervalSeconds())
+	p.results = check
 	return p
 }
 
 func (p Schedule) nextInterval() time.Duration {
-	if p.startInterval > 0 && p.health.inGracePeriod(time.Now()) {
+	if p.startInterval > 0 && p.results.isStarting(time.Now()) {
 		return max(p.startInterval, minInterval)
 	}
 	return max(p.Interval, minInterval)

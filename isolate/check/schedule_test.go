@@ -173,6 +173,42 @@ func TestStartIntervalAppliesUntilTheFirstSuccess(t *testing.T) {
 	})
 }
 
+func TestGeneralCheckRunsFrequentlyDuringTheStart(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		statuses []uint32
+		codes    []uint32 // of the first probes; the last one is repeated, and 0 is a refused connection
+		probes   int      // in ten minutes
+	}{
+		{"default statuses", nil, []uint32{0, 503, 204, 503}, 3 + 19},
+		{"own statuses", []uint32{401}, []uint32{200, 200, 200, 401}, 4 + 19},
+		{"no success", nil, []uint32{503}, 151 + 9},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			info := &mesos.CheckInfo{
+				Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckInfo_Http{Statuses: c.statuses},
+				DelaySeconds: new(0.0), IntervalSeconds: new(30.0), StartIntervalSeconds: new(2.0),
+			}
+			check := NewCheck(info, time.Now(), nil)
+			n := 0
+			probe := func(context.Context) (*mesos.CheckStatusInfo, error) {
+				code := c.codes[min(n, len(c.codes)-1)]
+				n++
+				status := &mesos.CheckStatusInfo{Type: info.Type, Http: &mesos.CheckStatusInfo_Http{StatusCode: &code}}
+				var err error
+				if code == 0 {
+					err = errConnect
+				}
+				check.Observe(status, err)
+				return status, err
+			}
+			if calls, _ := probed(t, GeneralSchedule(info, check), nil, 599*time.Second, probe); len(calls) != c.probes {
+				t.Errorf("%s: probed at %v, want %d probes", c.name, calls, c.probes)
+			}
+		})
+	}
+}
+
 func TestRepeatedlyUnavailableProbesAreFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0

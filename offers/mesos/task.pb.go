@@ -1322,9 +1322,11 @@ type CheckInfo struct {
 	IntervalSeconds *float64               `protobuf:"fixed64,5,opt,name=interval_seconds,json=intervalSeconds,def=10" json:"interval_seconds,omitempty"`
 	TimeoutSeconds  *float64               `protobuf:"fixed64,6,opt,name=timeout_seconds,json=timeoutSeconds,def=20" json:"timeout_seconds,omitempty"`
 	// A second, independent check. Its result is in the status label second_check. Not in Mesos.
-	Second        *CheckInfo `protobuf:"bytes,1000,opt,name=second" json:"second,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Second *CheckInfo `protobuf:"bytes,1000,opt,name=second" json:"second,omitempty"`
+	// If set, replaces interval_seconds until the check first succeeds, for up to five minutes. Not in Mesos.
+	StartIntervalSeconds *float64 `protobuf:"fixed64,1001,opt,name=start_interval_seconds,json=startIntervalSeconds" json:"start_interval_seconds,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 // Default values for CheckInfo fields.
@@ -1418,6 +1420,13 @@ func (x *CheckInfo) GetSecond() *CheckInfo {
 		return x.Second
 	}
 	return nil
+}
+
+func (x *CheckInfo) GetStartIntervalSeconds() float64 {
+	if x != nil && x.StartIntervalSeconds != nil {
+		return *x.StartIntervalSeconds
+	}
+	return 0
 }
 
 // HealthCheck describes a check that kills the task after too many consecutive failures.
@@ -2319,7 +2328,9 @@ type CheckInfo_Http struct {
 	// "http" or "https". Not in Mesos.
 	Scheme *string `protobuf:"bytes,1000,opt,name=scheme,def=http" json:"scheme,omitempty"`
 	// As in HealthCheck.HTTPCheckInfo. Not in Mesos.
-	SameOrigin    *bool `protobuf:"varint,1001,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
+	SameOrigin *bool `protobuf:"varint,1001,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
+	// The statuses that count as a success for start_interval_seconds; 200 to 399 by default. Not in Mesos.
+	Statuses      []uint32 `protobuf:"varint,1002,rep,name=statuses" json:"statuses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2385,6 +2396,13 @@ func (x *CheckInfo_Http) GetSameOrigin() bool {
 		return *x.SameOrigin
 	}
 	return false
+}
+
+func (x *CheckInfo_Http) GetStatuses() []uint32 {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
 }
 
 type CheckInfo_Tcp struct {
@@ -2795,7 +2813,7 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\vstatus_code\x18\x01 \x01(\rR\n" +
 	"statusCode\x1a#\n" +
 	"\x03Tcp\x12\x1c\n" +
-	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xf9\x04\n" +
+	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xce\x05\n" +
 	"\tCheckInfo\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.mesos.v1.CheckInfo.TypeR\x04type\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.mesos.v1.CheckInfo.CommandR\acommand\x12,\n" +
@@ -2804,15 +2822,17 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\rdelay_seconds\x18\x04 \x01(\x01:\x0215R\fdelaySeconds\x12-\n" +
 	"\x10interval_seconds\x18\x05 \x01(\x01:\x0210R\x0fintervalSeconds\x12+\n" +
 	"\x0ftimeout_seconds\x18\x06 \x01(\x01:\x0220R\x0etimeoutSeconds\x12,\n" +
-	"\x06second\x18\xe8\a \x01(\v2\x13.mesos.v1.CheckInfoR\x06second\x1a:\n" +
+	"\x06second\x18\xe8\a \x01(\v2\x13.mesos.v1.CheckInfoR\x06second\x125\n" +
+	"\x16start_interval_seconds\x18\xe9\a \x01(\x01R\x14startIntervalSeconds\x1a:\n" +
 	"\aCommand\x12/\n" +
-	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1ao\n" +
+	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1a\x8c\x01\n" +
 	"\x04Http\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
 	"\x06scheme\x18\xe8\a \x01(\t:\x04httpR\x06scheme\x12 \n" +
 	"\vsame_origin\x18\xe9\a \x01(\bR\n" +
-	"sameOrigin\x1a\x19\n" +
+	"sameOrigin\x12\x1b\n" +
+	"\bstatuses\x18\xea\a \x03(\rR\bstatuses\x1a\x19\n" +
 	"\x03Tcp\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\"3\n" +
 	"\x04Type\x12\v\n" +

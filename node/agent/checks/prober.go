@@ -92,8 +92,8 @@ func (p *Prober) Start(c *Checks, framework string, task *mesos.TaskInfo, target
 		})
 	}
 	for n, asked := range GeneralChecks(task) {
-		news := check.NewCheck(asked, c.status[n])
-		p.probe(ctx, plan(check.ScheduleOf(asked)), turn(asked.GetCommand() != nil), target, target.CheckProbe(asked), func(s *mesos.CheckStatusInfo, err error) {
+		news := check.NewCheck(asked, began, c.status[n])
+		p.probe(ctx, plan(check.GeneralSchedule(asked, news)), turn(asked.GetCommand() != nil), target, target.CheckProbe(asked), func(s *mesos.CheckStatusInfo, err error) {
 			if s := news.Observe(s, err); s != nil {
 				post(func() {
 					c.status[n] = s

@@ -70,7 +70,7 @@ func healthCheck(h definition.HealthCheck, ports []taskPort) *mesos.HealthCheck 
 	return c
 }
 
-// defaultStartInterval is the time between the health checks of a starting task, in seconds.
+// defaultStartInterval is the time between the checks of a starting task, in seconds.
 const defaultStartInterval = 2
 
 // setStartIntervals gives the default to the checks that have no start interval. c may be nil. The default is not part of
@@ -126,6 +126,9 @@ func checks(a *definition.App, ports []taskPort) *mesos.CheckInfo {
 		c.Type, c.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: checkCommand(r.Command)}
 	} else {
 		c.Type, c.Http = mesos.CheckInfo_HTTP.Enum(), httpCheck(r.Protocol, listenPort(ports, r.PortName), r.Path)
+		for _, status := range r.Statuses {
+			c.Http.Statuses = append(c.Http.Statuses, uint32(status))
+		}
 	}
 	c.Second = plain
 	return c
@@ -157,9 +160,13 @@ func taskCheck(a *definition.App, ports []taskPort) *mesos.CheckInfo {
 }
 
 func newCheck(interval, timeout, delay float64) *mesos.CheckInfo {
-	return &mesos.CheckInfo{
+	c := &mesos.CheckInfo{
 		IntervalSeconds: seconds(interval), TimeoutSeconds: seconds(timeout), DelaySeconds: seconds(delay),
 	}
+	if interval > defaultStartInterval {
+		c.StartIntervalSeconds = seconds(defaultStartInterval)
+	}
+	return c
 }
 
 func httpCheck(scheme string, port uint32, path string) *mesos.CheckInfo_Http {

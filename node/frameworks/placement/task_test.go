@@ -54,6 +54,34 @@ func TestChecksDoNotFollowRedirectsToOtherServers(t *testing.T) {
 	}
 }
 
+// taskOf returns the first task of an instance of a definition, which may be a pod.
+func taskOf(t *testing.T, a *definition.App) *mesos.TaskInfo {
+	t.Helper()
+	operations, err := tryLaunch(a, sampleInstance(a))
+	if err != nil {
+		t.Fatal(err)
+	}
+	op := operations[len(operations)-1]
+	return slices.Concat(op.GetLaunch().GetTaskInfos(), op.GetLaunchGroup().GetTaskGroup().GetTasks())[0]
+}
+
+func TestEveryKindOfCheckHasAStartInterval(t *testing.T) {
+	app, _ := launchSample(t, "/shop/web")
+	app.ReadinessChecks[0].Interval = 30
+	pod, _ := launchSample(t, "/pair")
+	pod.Pod.Containers[0].Check.Interval = 30
+
+	readiness := taskOf(t, app).GetCheck()
+	for _, c := range []*mesos.CheckInfo{readiness, readiness.GetSecond(), taskOf(t, pod).GetCheck()} {
+		if c.GetStartIntervalSeconds() != defaultStartInterval {
+			t.Errorf("got %v, want a start interval", c)
+		}
+	}
+	if got := readiness.GetHttp().GetStatuses(); !slices.Equal(got, []uint32{204}) {
+		t.Errorf("the statuses %v end the start, want those that count as ready", got)
+	}
+}
+
 func TestAgentChecksTheTaskOfACustomExecutor(t *testing.T) {
 	task := sampleTask(t, "/db")
 	if !task.GetAgentRunsChecks() || task.GetHealthCheck().GetHttp().GetPort() != firstAssignedContainerPort {
