@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -79,23 +80,81 @@ type Request struct {
 	Path     string
 	Protocol mesos.NetworkInfo_Protocol // [IPv4]
 
-	SameOrigin bool // a redirect to another scheme, host or port is the result, and is not followed
+	SameOrigin bool     // a redirect to another scheme, host or port is the result, and is not followed
+	PublicHost string   // requested if the server rejects a request for its address
+	Expected   []uint32 // statuses that are no such rejection
 }
 
 // HTTP returns a probe that sends a GET request. By default, it follows redirects and does not verify certificates, like
-// the `curl -L -k` that Mesos's executors run.
+// the `curl -L -k` that Mesos's executors run. The probe is not safe for concurrent use.
 // Mesos: src/checks/checker_process.cpp, httpCheckCommand.
 func (n Network) HTTP(r Request) Probe {
 	address := net.JoinHostPort(loopback(r.Protocol).String(), strconv.FormatUint(uint64(r.Port), 10))
-	url := r.Scheme + "://" + address + r.Path
-	client := &http.Client{
+	p := &httpProbe{Request: r, address: address, direct: newClient(n.dialName, r.SameOrigin)}
+	if r.PublicHost != "" {
+		dialServer := func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return n.dialName(ctx, network, address)
+		}
+		p.public = newClient(dialServer, true)
+	}
+	return p.probe
+}
+
+type httpProbe struct {
+	Request
+	address   string
+	direct    *http.Client
+	public    *http.Client // connects to address, whatever the URL's host; nil without PublicHost
+	needsHost bool         // the server has rejected its address, and accepted PublicHost
+}
+
+func (p *httpProbe) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
+	if p.Port > 65535 {
+		return nil, fmt.Errorf("invalid port number %d", p.Port)
+	}
+	code, err := p.statusCode(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &mesos.CheckStatusInfo{
+		Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: proto.Uint32(uint32(code))},
+	}, nil
+}
+
+func (p *httpProbe) statusCode(ctx context.Context) (int, error) {
+	if !p.needsHost {
+		code, err := get(ctx, p.direct, p.Scheme+"://"+p.address+p.Path)
+		if p.public == nil || !p.isRejection(code, err) {
+			return code, err
+		}
+	}
+
+	code, err := get(ctx, p.public, p.Scheme+"://"+p.PublicHost+p.Path)
+	if err == nil && code < http.StatusBadRequest {
+		p.needsHost = true // spares the server's log an error for each probe
+	}
+	return code, err
+}
+
+// isRejection reports whether a result may mean that the server does not serve the requested host. Some servers close
+// the connection or abort the TLS handshake instead of responding.
+func (p *httpProbe) isRejection(code int, err error) bool {
+	var op *net.OpError
+	if errors.Is(err, io.EOF) || (errors.As(err, &op) && op.Op == "remote error") {
+		return true
+	}
+	return code/100 == 4 && !slices.Contains(p.Expected, uint32(code))
+}
+
+func newClient(dial func(ctx context.Context, network, address string) (net.Conn, error), sameOrigin bool) *http.Client {
+	return &http.Client{
 		Transport: &http.Transport{
-			DialContext:       n.dialName,
+			DialContext:       dial,
 			DisableKeepAlives: true, // a connection that was idle for a whole interval may be dead
 			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 		},
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
-			if r.SameOrigin && origin(next.URL) != origin(via[0].URL) {
+			if sameOrigin && origin(next.URL) != origin(via[0].URL) {
 				return http.ErrUseLastResponse
 			}
 			if len(via) > maxRedirects {
@@ -103,18 +162,6 @@ func (n Network) HTTP(r Request) Probe {
 			}
 			return nil
 		},
-	}
-	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
-		if r.Port > 65535 {
-			return nil, fmt.Errorf("invalid port number %d", r.Port)
-		}
-		code, err := get(ctx, client, url)
-		if err != nil {
-			return nil, err
-		}
-		return &mesos.CheckStatusInfo{
-			Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: proto.Uint32(uint32(code))},
-		}, nil
 	}
 }
 

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -114,11 +116,13 @@ func statusCodes(t *testing.T, r Request) (codes [2]uint32) {
 	target := Target{PID: unix.Gettid()}
 	check := target.CheckProbe(&mesos.CheckInfo{
 		Type: mesos.CheckInfo_HTTP.Enum(),
-		Http: &mesos.CheckInfo_Http{Port: &r.Port, Path: &r.Path, SameOrigin: &r.SameOrigin},
+		Http: &mesos.CheckInfo_Http{Port: &r.Port, Path: &r.Path, SameOrigin: &r.SameOrigin, PublicHost: &r.PublicHost},
 	})
 	health := target.HealthProbe(&mesos.HealthCheck{
 		Type: mesos.HealthCheck_HTTP.Enum(),
-		Http: &mesos.HealthCheck_HTTPCheckInfo{Port: &r.Port, Path: &r.Path, SameOrigin: &r.SameOrigin},
+		Http: &mesos.HealthCheck_HTTPCheckInfo{
+			Port: &r.Port, Path: &r.Path, SameOrigin: &r.SameOrigin, PublicHost: &r.PublicHost,
+		},
 	})
 	for n, probe := range []Probe{check, health} {
 		status, err := probe(t.Context())
@@ -154,6 +158,62 @@ func TestSameOriginProbeDoesNotLeaveTheServer(t *testing.T) {
 	}
 	if got := statusCodes(t, Request{Port: portOf(t, server), Path: "/other"}); got != [2]uint32{404, 404} {
 		t.Errorf("got %v, want a framework's probe to follow the redirect", got)
+	}
+}
+
+func TestProbeUsesThePublicHostIfItsAddressIsRejected(t *testing.T) {
+	const host = "shop.example.org"
+	var byAddress atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Host == host {
+			http.Redirect(w, r, "https://"+host+"/", http.StatusMovedPermanently)
+			return
+		}
+		byAddress.Add(1)
+		code, err := strconv.Atoi(r.URL.Path[1:])
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(code)
+	}))
+	defer server.Close()
+
+	for path, want := range map[string]uint32{"/400": 301, "/404": 301, "/close": 301, "/200": 200, "/503": 503} {
+		got := statusCodes(t, Request{Port: portOf(t, server), Path: path, PublicHost: host})
+		if got != [2]uint32{want, want} {
+			t.Errorf("%s: got %v, want %d", path, got, want)
+		}
+	}
+
+	r := Request{Scheme: "http", Port: portOf(t, server), Path: "/401", PublicHost: host, Expected: []uint32{401}}
+	if s, err := here().HTTP(r)(t.Context()); s.GetHttp().GetStatusCode() != 401 {
+		t.Errorf("got %v and %v, want the expected status", s, err)
+	}
+
+	r.Path = "/400"
+	probe := here().HTTP(r)
+	byAddress.Store(0)
+	for range 3 {
+		if s, err := probe(t.Context()); s.GetHttp().GetStatusCode() != 301 || byAddress.Load() != 1 {
+			t.Errorf("got %v and %v after %d rejections, want only one", s, err, byAddress.Load())
+		}
+	}
+}
+
+func TestProbeSendsThePublicHostAsServerName(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if hello.ServerName != "shop.example.org" {
+			return nil, errors.New("unknown name")
+		}
+		return nil, nil
+	}}
+	server.StartTLS()
+	defer server.Close()
+
+	r := Request{Scheme: "https", Port: portOf(t, server), PublicHost: "shop.example.org"}
+	if s, err := here().HTTP(r)(t.Context()); s.GetHttp().GetStatusCode() != 404 {
+		t.Errorf("got %v and %v, want the server's response", s, err)
 	}
 }
 

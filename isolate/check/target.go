@@ -41,7 +41,7 @@ func (t Target) CheckProbe(c *mesos.CheckInfo) Probe {
 		http := c.GetHttp()
 		return t.network().HTTP(Request{
 			Scheme: http.GetScheme(), Port: http.GetPort(), Path: http.GetPath(),
-			SameOrigin: http.GetSameOrigin(),
+			SameOrigin: http.GetSameOrigin(), PublicHost: http.GetPublicHost(), Expected: http.GetStatuses(),
 		})
 	case mesos.CheckInfo_TCP:
 		return t.network().TCP(c.GetTcp().GetPort(), mesos.NetworkInfo_IPv4)
@@ -58,7 +58,7 @@ func (t Target) HealthProbe(h *mesos.HealthCheck) Probe {
 		http := h.GetHttp()
 		return t.network().HTTP(Request{
 			Scheme: cmp.Or(http.GetScheme(), "http"), Port: http.GetPort(), Path: http.GetPath(),
-			Protocol: http.GetProtocol(), SameOrigin: http.GetSameOrigin(),
+			Protocol: http.GetProtocol(), SameOrigin: http.GetSameOrigin(), PublicHost: http.GetPublicHost(),
 		})
 	case mesos.HealthCheck_TCP:
 		return t.network().tcpHealth(h.GetTcp().GetPort(), h.GetTcp().GetProtocol())

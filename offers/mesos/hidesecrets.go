@@ -49,6 +49,7 @@ func (h *HealthCheck) Told() *HealthCheck {
 	h.Command, h.Further, h.LeaveRunning = command, nil, nil
 	if h.Http != nil {
 		h.Http.SameOrigin = nil
+		h.Http.PublicHost = nil
 	}
 	return h
 }

@@ -2330,7 +2330,9 @@ type CheckInfo_Http struct {
 	// As in HealthCheck.HTTPCheckInfo. Not in Mesos.
 	SameOrigin *bool `protobuf:"varint,1001,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
 	// The statuses that count as a success for start_interval_seconds; 200 to 399 by default. Not in Mesos.
-	Statuses      []uint32 `protobuf:"varint,1002,rep,name=statuses" json:"statuses,omitempty"`
+	Statuses []uint32 `protobuf:"varint,1002,rep,name=statuses" json:"statuses,omitempty"`
+	// As in HealthCheck.HTTPCheckInfo. Not in Mesos.
+	PublicHost    *string `protobuf:"bytes,1003,opt,name=public_host,json=publicHost" json:"public_host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2405,6 +2407,13 @@ func (x *CheckInfo_Http) GetStatuses() []uint32 {
 	return nil
 }
 
+func (x *CheckInfo_Http) GetPublicHost() string {
+	if x != nil && x.PublicHost != nil {
+		return *x.PublicHost
+	}
+	return ""
+}
+
 type CheckInfo_Tcp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Port          *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
@@ -2457,7 +2466,9 @@ type HealthCheck_HTTPCheckInfo struct {
 	Path     *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
 	Statuses []uint32               `protobuf:"varint,4,rep,name=statuses" json:"statuses,omitempty"`
 	// If true, a redirect to another scheme, host or port is the result, and is not followed. Not in Mesos.
-	SameOrigin    *bool `protobuf:"varint,1000,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
+	SameOrigin *bool `protobuf:"varint,1000,opt,name=same_origin,json=sameOrigin" json:"same_origin,omitempty"`
+	// The host name to request if the server rejects a request for its address. Not in Mesos.
+	PublicHost    *string `protobuf:"bytes,1001,opt,name=public_host,json=publicHost" json:"public_host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2537,6 +2548,13 @@ func (x *HealthCheck_HTTPCheckInfo) GetSameOrigin() bool {
 		return *x.SameOrigin
 	}
 	return false
+}
+
+func (x *HealthCheck_HTTPCheckInfo) GetPublicHost() string {
+	if x != nil && x.PublicHost != nil {
+		return *x.PublicHost
+	}
+	return ""
 }
 
 type HealthCheck_TCPCheckInfo struct {
@@ -2813,7 +2831,7 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\vstatus_code\x18\x01 \x01(\rR\n" +
 	"statusCode\x1a#\n" +
 	"\x03Tcp\x12\x1c\n" +
-	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xce\x05\n" +
+	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xf0\x05\n" +
 	"\tCheckInfo\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.mesos.v1.CheckInfo.TypeR\x04type\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.mesos.v1.CheckInfo.CommandR\acommand\x12,\n" +
@@ -2825,21 +2843,23 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\x06second\x18\xe8\a \x01(\v2\x13.mesos.v1.CheckInfoR\x06second\x125\n" +
 	"\x16start_interval_seconds\x18\xe9\a \x01(\x01R\x14startIntervalSeconds\x1a:\n" +
 	"\aCommand\x12/\n" +
-	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1a\x8c\x01\n" +
+	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1a\xae\x01\n" +
 	"\x04Http\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
 	"\x06scheme\x18\xe8\a \x01(\t:\x04httpR\x06scheme\x12 \n" +
 	"\vsame_origin\x18\xe9\a \x01(\bR\n" +
 	"sameOrigin\x12\x1b\n" +
-	"\bstatuses\x18\xea\a \x03(\rR\bstatuses\x1a\x19\n" +
+	"\bstatuses\x18\xea\a \x03(\rR\bstatuses\x12 \n" +
+	"\vpublic_host\x18\xeb\a \x01(\tR\n" +
+	"publicHost\x1a\x19\n" +
 	"\x03Tcp\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\"3\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aCOMMAND\x10\x01\x12\b\n" +
 	"\x04HTTP\x10\x02\x12\a\n" +
-	"\x03TCP\x10\x03\"\xca\a\n" +
+	"\x03TCP\x10\x03\"\xec\a\n" +
 	"\vHealthCheck\x12'\n" +
 	"\rdelay_seconds\x18\x02 \x01(\x01:\x0215R\fdelaySeconds\x12-\n" +
 	"\x10interval_seconds\x18\x03 \x01(\x01:\x0210R\x0fintervalSeconds\x12+\n" +
@@ -2852,7 +2872,7 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\x03tcp\x18\t \x01(\v2\".mesos.v1.HealthCheck.TCPCheckInfoR\x03tcp\x120\n" +
 	"\afurther\x18\xe8\a \x03(\v2\x15.mesos.v1.HealthCheckR\afurther\x12$\n" +
 	"\rleave_running\x18\xe9\a \x01(\bR\fleaveRunning\x125\n" +
-	"\x16start_interval_seconds\x18\xea\a \x01(\x01R\x14startIntervalSeconds\x1a\xcf\x01\n" +
+	"\x16start_interval_seconds\x18\xea\a \x01(\x01R\x14startIntervalSeconds\x1a\xf1\x01\n" +
 	"\rHTTPCheckInfo\x12@\n" +
 	"\bprotocol\x18\x05 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x12\x16\n" +
 	"\x06scheme\x18\x03 \x01(\tR\x06scheme\x12\x12\n" +
@@ -2860,7 +2880,9 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
 	"\bstatuses\x18\x04 \x03(\rR\bstatuses\x12 \n" +
 	"\vsame_origin\x18\xe8\a \x01(\bR\n" +
-	"sameOrigin\x1ad\n" +
+	"sameOrigin\x12 \n" +
+	"\vpublic_host\x18\xe9\a \x01(\tR\n" +
+	"publicHost\x1ad\n" +
 	"\fTCPCheckInfo\x12@\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\"3\n" +

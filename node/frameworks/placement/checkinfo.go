@@ -87,6 +87,26 @@ func setStartIntervals(c *mesos.HealthCheck) {
 	}
 }
 
+// setPublicHost gives a task's HTTP checks the host of the definition's first HTTP route, if it has one.
+func setPublicHost(a *definition.App, t *mesos.TaskInfo) {
+	at := slices.IndexFunc(a.Expose, func(e definition.Expose) bool { return e.Host != "" })
+	if at < 0 {
+		return
+	}
+	host := strings.Replace(a.Expose[at].Host, "*", "www", 1)
+
+	for _, h := range append([]*mesos.HealthCheck{t.HealthCheck}, t.HealthCheck.GetFurther()...) {
+		if h.GetHttp() != nil {
+			h.Http.PublicHost = &host
+		}
+	}
+	for _, c := range []*mesos.CheckInfo{t.Check, t.Check.GetSecond()} {
+		if c.GetHttp() != nil {
+			c.Http.PublicHost = &host
+		}
+	}
+}
+
 func checkCommand(c *definition.Command) *mesos.CommandInfo {
 	if len(c.Argv) > 0 {
 		return &mesos.CommandInfo{Shell: proto.Bool(false), Value: &c.Argv[0], Arguments: c.Argv}

@@ -54,6 +54,7 @@ func memberInfo(a *definition.App, i *Instance, n int, ports []taskPort) *mesos.
 		Check:       memberCheck(c.Check, ports),
 	}
 	setStartIntervals(t.HealthCheck)
+	setPublicHost(a, t)
 	if c.Exec != nil {
 		t.Command = execCommand(c.Exec, c.Image != nil)
 	}

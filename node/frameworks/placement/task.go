@@ -42,6 +42,7 @@ func taskInfo(a *definition.App, i *Instance, uses resource.Set) *mesos.TaskInfo
 	}
 	t.Command.Environment = environment(a, i, ports)
 	setStartIntervals(t.HealthCheck)
+	setPublicHost(a, t)
 	return t
 }
 

@@ -82,6 +82,20 @@ func TestEveryKindOfCheckHasAStartInterval(t *testing.T) {
 	}
 }
 
+func TestChecksKnowTheHostOfTheFirstRoute(t *testing.T) {
+	a, _ := launchSample(t, "/shop/web")
+	for host, want := range map[string]string{"shop.example.org": "shop.example.org", "*.example.org": "www.example.org"} {
+		a.Expose = []definition.Expose{{Listen: 2222}, {Host: host}, {Host: "other.example.org"}}
+		task := taskOf(t, a)
+		if task.GetHealthCheck().GetHttp().GetPublicHost() != want || task.GetCheck().GetHttp().GetPublicHost() != want {
+			t.Errorf("got %v and %v, want %s in both", task.GetHealthCheck(), task.GetCheck(), want)
+		}
+		if shown := task.GetHealthCheck().Told(); shown.GetHttp().PublicHost != nil {
+			t.Errorf("Mesos clients get a field that they do not know: %v", shown)
+		}
+	}
+}
+
 func TestAgentChecksTheTaskOfACustomExecutor(t *testing.T) {
 	task := sampleTask(t, "/db")
 	if !task.GetAgentRunsChecks() || task.GetHealthCheck().GetHttp().GetPort() != firstAssignedContainerPort {
