@@ -134,8 +134,12 @@ func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
 }
 
 func (f *Fetcher) fetch(ctx context.Context, spec *isolate.Spec) (err error) {
+	uris := spec.Command.GetUris()
+	if spec.BuiltIn {
+		uris = nameByPath(uris)
+	}
 	var items []item
-	for _, uri := range spec.Command.GetUris() {
+	for _, uri := range uris {
 		it, err := parse(uri, f.cfg.Home)
 		if err != nil {
 			return fmt.Errorf("failed to fetch '%s': %w", it.redacted, err)

@@ -7,10 +7,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// Precheck returns an error if a URI cannot be fetched by any node, regardless of the node's settings. It contacts no
-// server.
+// Precheck returns an error if a URI of a service or job cannot be fetched by any node, regardless of the node's
+// settings. It contacts no server.
 func Precheck(uri *mesos.CommandInfo_URI) error {
-	it, err := parse(uri, "/")
+	it, err := parse(nameByPath([]*mesos.CommandInfo_URI{uri})[0], "/")
 	if err == nil && it.remote != nil && !plausibleScheme(it.remote.Scheme) {
 		err = unsupportedScheme(it.remote.Scheme)
 	}

@@ -52,7 +52,8 @@ func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
 		named, _, _ = strings.Cut(named, "?") // the query may hold a delegation token
 	}
 	base, err := basename(named)
-	if err != nil {
+	unusedName := uri.OutputFile != nil && isHTTP(named) && strings.Contains(named, "?") // the query may be any text
+	if err != nil && !unusedName {
 		return it, err
 	}
 	if it.name, err = outputName(uri, base); err != nil {
