@@ -45,16 +45,17 @@ var (
 )
 
 type container struct {
-	spec      isolate.Spec
-	behaviour Behavior
-	status    isolate.Status
-	running   bool
-	signals   []int
-	exit      *isolate.Exit
-	done      chan struct{} // closed when the container has exited
-	starts    int
-	cpus      float64 // current CPU limit; +Inf if unlimited
-	frozen    bool
+	spec         isolate.Spec
+	behaviour    Behavior
+	status       isolate.Status
+	running      bool
+	signals      []int
+	signalledAll bool // the last signal went to all processes
+	exit         *isolate.Exit
+	done         chan struct{} // closed when the container has exited
+	starts       int
+	cpus         float64 // current CPU limit; +Inf if unlimited
+	frozen       bool
 }
 
 // NewDriver returns a Driver that calls script to get each container's behaviour. If script is nil, containers run
@@ -167,6 +168,7 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		return err
 	}
 	c.signals = append(c.signals, sig)
+	c.signalledAll = all
 	switch syscall.Signal(sig) {
 	case syscall.SIGKILL:
 		d.terminate(c, isolate.Exit{Signal: sig})
@@ -291,6 +293,14 @@ func (d *Driver) Signals(id isolate.ID) []int {
 		return slices.Clone(c.signals)
 	}
 	return nil
+}
+
+// SignalledAll reports whether the last signal went to all of a container's processes.
+func (d *Driver) SignalledAll(id isolate.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c, ok := d.containers[id]
+	return ok && c.signalledAll
 }
 
 // StartCount returns how often Start was called for a container that has not been destroyed.

@@ -37,6 +37,36 @@ func TestKillReportsKillingAndKilled(t *testing.T) {
 	})
 }
 
+func TestOnlyTheMainProcessOfAServiceImageGetsSIGTERM(t *testing.T) {
+	docker := &mesos.ContainerInfo{
+		Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: new("busybox")},
+	}
+	for name, c := range map[string]struct {
+		framework  *mesos.FrameworkInfo
+		container  *mesos.ContainerInfo
+		shell, all bool
+	}{
+		"image":           {framework: builtInFramework(), container: docker},
+		"shell command":   {framework: builtInFramework(), container: docker, shell: true, all: true},
+		"no image":        {framework: builtInFramework(), all: true},
+		"other framework": {framework: frameworkInfo(), container: docker, all: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, ignoreTerm).ready()
+			defer r.end()
+			info := command("t1")
+			info.Container = c.container
+			info.Command.Shell = &c.shell
+			r.launch(c.framework, info)
+			id := r.container("t1")
+			r.killTask("t1", nil)
+			if len(r.driver.Signals(id)) != 1 || r.driver.SignalledAll(id) != c.all {
+				t.Errorf("%s: got the signals %v, want one with all = %t", name, r.driver.Signals(id), c.all)
+			}
+		})
+	}
+}
+
 func TestKillingStateNeedsItsCapability(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

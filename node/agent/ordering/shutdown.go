@@ -10,8 +10,8 @@ import (
 	"muster/isolate"
 	"muster/isolate/network/ports"
 	"muster/node/agent/checkpoint"
+	"muster/node/agent/spec"
 	"muster/node/agent/traffic"
-	"muster/offers/extension/composelabel"
 	"muster/offers/mesos"
 )
 
@@ -129,7 +129,7 @@ func (s Shutdown) applyTask(c *container, l *checkpoint.Launch) {
 		}
 		ownNetwork = ownNetwork || isolate.NeedsNetworkNamespace(e.Launch.GetInfo().GetContainer())
 	}
-	c.signalAll = !composelabel.OfTask(info.GetLabels().GetLabels()).SignalMainOnly
+	c.signalAll = !spec.SignalMainOnly(s.Journal.Frameworks[key.Framework].Info, info)
 	c.shutdownDelay = time.Duration(info.GetKillPolicy().GetShutdownDelay().GetNanoseconds())
 	status, err := s.Driver.Status(c.id)
 	if err != nil || status.PID == 0 {

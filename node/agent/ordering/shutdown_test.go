@@ -151,3 +151,17 @@ func TestInterruptedShutdownSignalsAllContainers(t *testing.T) {
 		m.stop(ctx, 0, map[string]time.Duration{"worker terminated": 0, "db terminated": 60, "worker killed": 90})
 	})
 }
+
+func TestShutdownSignalsOnlyTheMainProcessOfAnImage(t *testing.T) {
+	withMachine(t, func(m *machine) {
+		image := instance("/shop/image", "")
+		image.Info.Container = &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{Image: new("busybox")}}
+		image.Info.Command = &mesos.CommandInfo{Shell: new(false)}
+		m.run(image, 0, time.Second)
+		m.run(instance("/shop/plain", ""), 0, time.Second)
+		m.stop(m.t.Context(), 0, map[string]time.Duration{"image terminated": 0, "plain terminated": 0})
+		if m.SignalledAll("image") || !m.SignalledAll("plain") {
+			t.Error("want the signal to reach all processes only in the task without an image")
+		}
+	})
+}

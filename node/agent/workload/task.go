@@ -16,11 +16,11 @@ import (
 	"muster/node/agent/inventory"
 	"muster/node/agent/leader"
 	"muster/node/agent/sandbox"
+	"muster/node/agent/spec"
 	"muster/node/agent/state"
 	"muster/node/agent/supervise"
 	"muster/node/agent/verdict"
 	"muster/node/agent/volume"
-	"muster/offers/extension/composelabel"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -86,7 +86,7 @@ func (t *Task) ContainerID() isolate.ID { return isolate.ID(t.Launch.GetContaine
 
 // SupervisorHandle returns the handle by which the supervisor knows the task's container.
 func (t *Task) SupervisorHandle() supervise.Container {
-	mainOnly := composelabel.OfTask(t.Info().GetLabels().GetLabels()).SignalMainOnly
+	mainOnly := spec.SignalMainOnly(t.Framework.Info, t.Info())
 	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID, SignalMainOnly: mainOnly}
 }
 
