@@ -13,6 +13,8 @@ import (
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
+	"muster/offers/acl"
+	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -219,6 +221,9 @@ func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.D
 		if g := policy.GetGracePeriod(); g != nil {
 			return max(time.Duration(g.GetNanoseconds()), 0)
 		}
+	}
+	if t.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal && t.WritesToVolume() {
+		return max(a.cfg.KillGrace, tasklabel.VolumeGracePeriod)
 	}
 	return a.cfg.KillGrace
 }

@@ -67,6 +67,52 @@ func TestOnlyTheMainProcessOfAServiceImageGetsSIGTERM(t *testing.T) {
 	}
 }
 
+func TestServiceWithAVolumeHasTimeToSave(t *testing.T) {
+	mount := func(v *mesos.Volume, mode mesos.Volume_Mode) func(*rig, *mesos.TaskInfo) {
+		return func(_ *rig, info *mesos.TaskInfo) {
+			v.ContainerPath = new("/data")
+			v.Mode = &mode
+			info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{v}}
+		}
+	}
+	persistent := func(r *rig, info *mesos.TaskInfo) {
+		r.withVolume()
+		info.Resources = append(info.Resources, volumeResource(r.t, "v1"))
+	}
+	external := &mesos.Volume_Source{
+		Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(), DockerVolume: &mesos.Volume_Source_DockerVolume{Name: new("v")},
+	}
+	for name, c := range map[string]struct {
+		framework *mesos.FrameworkInfo
+		add       func(*rig, *mesos.TaskInfo)
+		policy    *mesos.KillPolicy
+		seconds   time.Duration
+	}{
+		"persistent":       {builtInFramework(), persistent, nil, 30},
+		"external":         {builtInFramework(), mount(&mesos.Volume{Source: external}, mesos.Volume_RW), nil, 30},
+		"host path":        {builtInFramework(), mount(&mesos.Volume{HostPath: new("/srv")}, mesos.Volume_RW), nil, 30},
+		"read-only":        {builtInFramework(), mount(&mesos.Volume{HostPath: new("/srv")}, mesos.Volume_RO), nil, 3},
+		"own grace period": {builtInFramework(), persistent, policy(5 * time.Second), 5},
+		"other framework":  {frameworkInfo(), persistent, nil, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t, ignoreTerm).ready()
+				defer r.end()
+				info := command("t1")
+				info.KillPolicy = c.policy
+				c.add(r, info)
+				r.launch(c.framework, info)
+				r.killTask("t1", nil)
+				r.pass((c.seconds - 1) * time.Second)
+				r.wantStates("t1", starting, runs)
+				r.pass(2 * time.Second)
+				r.wantStates("t1", starting, runs, wasKilled)
+			})
+		})
+	}
+}
+
 func TestKillingStateNeedsItsCapability(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

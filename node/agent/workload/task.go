@@ -304,6 +304,18 @@ func (t *Task) KillVerdict(message string) verdict.Verdict {
 	return v
 }
 
+// WritesToVolume reports whether the task can write to storage that outlasts it.
+func (t *Task) WritesToVolume() bool {
+	if len(t.Claim.Volumes) > 0 || len(t.PodVolumes()) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(t.Info().GetContainer().GetVolumes(), func(v *mesos.Volume) bool {
+		source := v.GetSource()
+		lasts := path.IsAbs(v.GetHostPath()) || source.GetDockerVolume() != nil || source.GetCsiVolume() != nil
+		return lasts && v.GetMode() == mesos.Volume_RW
+	})
+}
+
 // PodVolumes returns the volumes of the task's pod that the task mounts in full and read-write. The task's user becomes
 // their owner, because the pod's own container runs no command.
 func (t *Task) PodVolumes() []volume.Volume {
