@@ -55,6 +55,19 @@ func TestImageCanReopenItsOutput(t *testing.T) {
 	}
 }
 
+func TestServiceWithoutAnImageCanReopenItsOutput(t *testing.T) {
+	for _, users := range []bool{false, true} {
+		b := newBench(t)
+		b.cfg.Users = users
+		b.Driver = b.open()
+		spec := b.shell("echo a; echo b >/dev/stdout; echo c")
+		spec.BuiltIn = true
+		spec.User = "nobody"
+		b.expectOutput(spec, "a\nb\nc\n")
+		b.expectOutput(b.shell("test -f /dev/stdout && echo file"), "file\n") // as in Mesos
+	}
+}
+
 // startLastWords starts a container that writes 60,000 bytes and exits with 3 after SIGUSR1. It returns the PIDs of the
 // command and of its shim.
 func (b *bench) startLastWords() (spec isolate.Spec, command, shim int) {

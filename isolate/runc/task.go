@@ -115,6 +115,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		task.Users = firstHostID(cmp.Or(isolate.ID(spec.WritableLayer), spec.ID)) // a layer stores the host's IDs
 	}
 	d.setOutputFiles(task, spec)
+	task.PipeOutput = spec.BuiltIn
 	setAttachOptions(task, spec)
 	sandbox := state.Mount{Source: spec.Sandbox, Target: isolate.SandboxPath, Write: true, Whole: true}
 	if task.Outer != "" {

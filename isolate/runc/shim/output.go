@@ -30,10 +30,10 @@ func output(path string, task *state.Task) (*os.File, error) {
 	return f, nil
 }
 
-// pipesOutput reports whether the keeper copies a container's output from pipes to the log files. Images reopen
+// pipesOutput reports whether the keeper copies a container's output from pipes to the log files. Programs reopen
 // /dev/stdout, which would truncate a regular file.
 func pipesOutput(task *state.Task) bool {
-	return task.Root != nil && task.Terminal == nil && !task.Streams
+	return (task.Root != nil || task.PipeOutput) && task.Terminal == nil && !task.Streams
 }
 
 // outputPipe is an output stream that the keeper copies.

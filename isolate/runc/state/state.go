@@ -65,6 +65,8 @@ type Task struct {
 	Stdout  string   // path of the file that stdout is appended to; likewise Stderr
 	Stderr  string
 
+	PipeOutput bool `json:",omitempty"` // write to Stdout and Stderr through pipes even without an image
+
 	Terminal  *TerminalSize // if set, stdin, stdout and stderr are a terminal of this size
 	Streams   bool          // stdin, stdout and stderr are pipes that clients can attach to
 	OpenStdin bool          `json:",omitempty"` // without Terminal and Streams, stdin is an idle pipe
