@@ -102,16 +102,6 @@ func (s *service) takeNetwork() {
 		s.parameter("dns-search", netmap.ServiceName(s.out.Group))
 		s.parameter("dns-search", search...)
 	}
-	// musl uses the search list only for names with fewer dots than ndots.
-	dots := 0
-	for _, other := range s.services {
-		for _, alias := range other.aliases {
-			dots = max(dots, strings.Count(alias, "."))
-		}
-	}
-	if dots > 0 {
-		s.parameter("dns-option", "ndots:"+strconv.Itoa(dots+1))
-	}
 	s.parameter("dns-option", take(&c.DNSOpts)...)
 }
 

@@ -120,7 +120,7 @@ func TestServiceKeys(t *testing.T) {
 		`ports: ["80:80/sctp"]`:                             {"error services.web.ports", "protocol: is not supported"},
 		`network_mode: host, ports: ["80:80"]`:              {"no effect in the host network", "portDefinitions:[]"},
 		`network_mode: "container:x"`:                       {"error services.web.network_mode"},
-		`container_name: My_Web, hostname: www.example.org`: {"aliases:[my_web,www.example.org]", "ndots:3"},
+		`container_name: My_Web, hostname: www.example.org`: {"aliases:[my_web,www.example.org]", "!dns-option"},
 
 		`x-muster: {cpuClass: batch}`:                        {"service /my-shop/web", "cpuClass:batch"},
 		`x-muster: {cpuClass: batch, schedule: "0 3 * * *"}`: {"job my-shop.web", "cpuClass:batch"},
