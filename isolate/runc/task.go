@@ -246,6 +246,8 @@ func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
 			Target: v.Target, Write: !v.ReadOnly, Whole: v.Within != "",
 			Init: v.Init != "", CopyImage: v.Init == isolate.InitFromImage,
 		}
+		// An image's /etc/localtime often links to the file of UTC, which must keep its content.
+		m.CoverLink = v.Target == "/etc/localtime" && spec.Root != nil && (spec.BuiltIn || v.Files != nil)
 		if v.Files != nil {
 			addFiles(task, &m, v.Files)
 		}

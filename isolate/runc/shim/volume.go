@@ -94,8 +94,10 @@ func (s *stager) attach(task *state.Task, m state.Mount, p mountBase) error {
 	if err != nil {
 		return err
 	}
-	if err := p.makeMountPoint(m.Target, info.IsDir()); err != nil {
-		return fmt.Errorf("mount point: %w", err)
+	if !m.CoverLink || !p.hasEntry(m.Target) {
+		if err := p.makeMountPoint(m.Target, info.IsDir()); err != nil {
+			return fmt.Errorf("mount point: %w", err)
+		}
 	}
 	if p.users != nil && m.Within == task.Sandbox {
 		inner, err := s.mountedIn(task.Sandbox, source)
@@ -165,7 +167,11 @@ func (s *stager) scratch() string {
 
 // openPath opens path with O_PATH, for use in mount calls.
 func openPath(dir int, path string, resolve uint64) (*os.File, error) {
-	fd, err := unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: resolve})
+	return openPathWithFlags(dir, path, resolve, 0)
+}
+
+func openPathWithFlags(dir int, path string, resolve, flags uint64) (*os.File, error) {
+	fd, err := unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC | flags, Resolve: resolve})
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
@@ -273,7 +279,19 @@ func (p mountBase) makeBeneath(target string, dir bool) error {
 	return f.Close()
 }
 
-func (p mountBase) open(target string) (*os.File, error) {
+// hasEntry reports whether target exists, if only as a dangling symlink.
+func (p mountBase) hasEntry(target string) bool {
+	f, err := p.openWithFlags(target, unix.O_NOFOLLOW)
+	if err != nil {
+		return false
+	}
+	f.Close()
+	return true
+}
+
+func (p mountBase) open(target string) (*os.File, error) { return p.openWithFlags(target, 0) }
+
+func (p mountBase) openWithFlags(target string, flags uint64) (*os.File, error) {
 	root, err := openPath(unix.AT_FDCWD, p.dir, 0)
 	if err != nil {
 		return nil, err
@@ -283,7 +301,7 @@ func (p mountBase) open(target string) (*os.File, error) {
 	if p.root {
 		resolve = unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS
 	}
-	return openPath(int(root.Fd()), target, resolve)
+	return openPathWithFlags(int(root.Fd()), target, resolve, flags)
 }
 
 // checkMountPoint rejects a mount point that a symlink has redirected to the container's root or to its /dev. The shim
@@ -335,7 +353,11 @@ func realPath(path string) (string, error) {
 
 // mountBelow mounts source on target, with the options of the given Mount, and masks the hidden paths in it.
 func (s *stager) mountBelow(p mountBase, source *os.File, m state.Mount, target string, hidden []string) error {
-	on, err := p.open(target)
+	var flags uint64
+	if m.CoverLink {
+		flags = unix.O_NOFOLLOW
+	}
+	on, err := p.openWithFlags(target, flags)
 	if err != nil {
 		return err
 	}

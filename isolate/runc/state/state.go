@@ -132,6 +132,7 @@ type Mount struct {
 
 	Init      bool `json:",omitempty"` // initialize Source if it is an empty directory
 	CopyImage bool `json:",omitempty"` // with Init, copy the image's directory at Target
+	CoverLink bool `json:",omitempty"` // if Target is a symbolic link, mount on the link instead of following it
 }
 
 // needsIDMapping reports whether a mount must be ID-mapped in a user namespace. That is the case if the host or other
