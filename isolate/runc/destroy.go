@@ -68,6 +68,7 @@ func (d *Driver) discard(aside string) {
 const (
 	killTimeout     = 10 * time.Second // how long to wait for killed processes to exit
 	shimExitTimeout = 2 * time.Second  // how long a shim gets to record its container's exit
+	reaperTimeout   = 2 * time.Second  // how long a check's reaper gets to kill the check
 )
 
 // kill kills the container's processes and its shim, and removes its cgroups. task is nil if task.json could not be
@@ -86,6 +87,11 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 	if shim != nil && started == nil { // still starting: kill the shim first, so that it creates no more processes
 		if err := unix.PidfdSendSignal(int(shim.File.Fd()), unix.SIGKILL, nil, 0); ignoreGone(err) != nil {
 			return err
+		}
+	}
+	if shim != nil && started != nil && task != nil && task.Reaper {
+		if err := stopReaper(ctx, task, started); err != nil { // the steps below still kill it
+			d.log.Warn("failed to stop a check; its processes may remain as zombies", "container_id", id, "err", err)
 		}
 	}
 	deadline := time.Now().Add(killTimeout)
@@ -110,6 +116,25 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 		}
 	}
 	return state.RemoveCgroups(cgroup, deadline)
+}
+
+// stopReaper lets a check's reaper kill and reap the other processes. If all were killed together, their parent
+// container's PID 1 would inherit them.
+func stopReaper(ctx context.Context, task *state.Task, started *state.StartRecord) error {
+	if !started.Alive() || state.FrozenTree(started.Cgroups) {
+		return nil
+	}
+	if err := signalCommand(task, started, unix.SIGTERM); err != nil {
+		return ignoreGone(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, reaperTimeout)
+	defer cancel()
+	for wait := time.Millisecond; started.Alive(); wait = min(2*wait, 100*time.Millisecond) {
+		if !backoff.Sleep(ctx, wait) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }
 
 // killCgroup kills the processes in cgroup and waits until none is left.

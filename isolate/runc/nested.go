@@ -114,6 +114,7 @@ func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 		ID: string(spec.ID), Home: d.parent(), Debug: true,
 		Path: path, Args: args, Env: mergeEnv(above.Env, spec.Env), Dir: above.Dir,
 		UID: above.UID, GID: above.GID, Groups: above.Groups, Rights: above.Rights, Seccomp: above.Seccomp,
+		Reaper: spec.Transient && above.First, // the parent's PID 1 may never reap the orphans of a check
 	}
 	if task.Seccomp && len(task.Rights.Filter) == 0 { // the parent's shim has applied a built-in filter
 		if err := d.rights.useDefaultFilter(0, &task.Rights); err != nil {

@@ -2,6 +2,7 @@ package runc_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -131,5 +132,41 @@ func TestVolumeDoesNotExposeTransientContainers(t *testing.T) {
 	spec.Volumes = []isolate.Volume{{Source: b.runDir, Within: b.runDir, Target: "host"}}
 	if _, out := b.run(spec); out != "host\nhost/checks\n" {
 		t.Errorf("the container sees %q", out)
+	}
+}
+
+func TestChecksLeaveNoZombiesUnderACommandAsPID1(t *testing.T) {
+	b := newTransientBench(t)
+	b.parent = b.pid1Shell("exec sleep 1000")
+	b.parent.Env = append(b.parent.Env, "CODE=7")
+	pid := b.start(b.parent).PID
+	expectNoOrphans := func(after string) {
+		t.Helper()
+		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
+		if err != nil || len(children) > 0 {
+			t.Fatalf("after %s, PID 1 has the children %q (error %v)", after, children, err)
+		}
+	}
+
+	hanging := b.startCheck("setsid sh -c 'sleep 1000 | cat' & sleep 1000 | (touch started; cat)")
+	eventually(t, "the check to start", func() bool {
+		_, err := os.Stat(filepath.Join(b.parent.Sandbox, "started"))
+		return err == nil
+	})
+	b.must(b.Destroy(t.Context(), hanging.ID))
+	expectNoOrphans("a timeout")
+
+	// The check must not find its own text in another process.
+	finished := b.startCheck("(sleep 1000 | cat &); grep -q marker /proc/$PPID/cmdline || exit $CODE")
+	if exit := b.wait(finished); exit.Code != 7 {
+		t.Errorf("exit %+v, want code 7", exit)
+	}
+	b.must(b.Destroy(t.Context(), finished.ID))
+	expectNoOrphans("a check with background processes")
+
+	interrupted := b.startCheck("sleep 1000")
+	b.must(b.Signal(b.parent.ID, int(unix.SIGKILL), true))
+	if exit := b.wait(interrupted); exit.Signal != int(unix.SIGKILL) {
+		t.Errorf("exit %+v, want SIGKILL when the container exits", exit)
 	}
 }

@@ -108,7 +108,11 @@ func (c *container) fork(parent *os.File) error {
 		return fmt.Errorf("close files: %w", err)
 	}
 	files := append([]*os.File{c.process.Stdin.(*os.File), c.process.Stdout.(*os.File), c.process.Stderr.(*os.File)}, c.process.ExtraFiles...)
-	args := append([]string{"/proc/self/fd/3", "muster-debug", c.task.Path}, c.task.Args...)
+	mode := "muster-debug"
+	if c.task.Reaper {
+		mode = "muster-reaper"
+	}
+	args := append([]string{"/proc/self/fd/3", mode, c.task.Path}, c.task.Args...)
 	child, err := startUnderProfile(c.task.AppArmor, args, &os.ProcAttr{
 		Dir: "/", Env: []string{}, Files: append(files, parent), Sys: &syscall.SysProcAttr{Setsid: true},
 	})

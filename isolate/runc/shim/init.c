@@ -8,6 +8,10 @@
 // As "muster-debug", it joins the namespaces of another container. Only the command enters that container's PID
 // namespace. See joining in debug.go.
 //
+// As "muster-reaper", it is like "muster-debug", but starts the command from a second process inside that namespace,
+// because a subreaper adopts only the orphans of its own namespace. That process kills and reaps all descendants of the
+// command when the command exits or SIGTERM arrives, so that none remains as a zombie of the other container's PID 1.
+//
 // As "muster-first", it replaces itself with the command, which then handles signals and orphans itself.
 //
 // As "muster-docker", it stays accessible through /proc, because cron jobs in Docker images write to /proc/1/fd/1.
@@ -277,7 +281,68 @@ static pid_t start(const char *path, char **argv, const sigset_t *mask, volatile
 	return pid;
 }
 
-enum kind { INIT, FIRST, DOCKER, DEBUG };
+// hide_arguments moves the arguments out of /proc/PID/cmdline. A check such as "pgrep -f server" would otherwise find
+// this process. It returns 0 or an errno.
+static int hide_arguments(char **argv) {
+	for (; *argv; argv++) {
+		char *copy = strdup(*argv);
+		if (copy == NULL)
+			return ENOMEM;
+		memset(*argv, 0, strlen(copy));
+		*argv = copy;
+	}
+	return 0;
+}
+
+// enter_pid_namespace returns only in a child, which is a subreaper in the joined PID namespace.
+static void enter_pid_namespace(char **argv) {
+	int failed = hide_arguments(argv);
+	if (failed)
+		give_up('E', failed);
+	pid_t child = fork();
+	if (child < 0)
+		give_up('E', errno);
+	if (child == 0) {
+		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+		return;
+	}
+	for (int fd = 0; fd < PROGRAM; fd++)
+		close(fd);
+	int status = SIGKILL;
+	waitpid(child, &status, 0);
+	if (WIFSIGNALED(status)) // the child could not report it
+		report('X', status);
+	_exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+}
+
+// kill_children sends SIGKILL to the children of this process, and returns how many have received it.
+static int kill_children(void) {
+	char list[4096];
+	int fd = open("/proc/thread-self/children", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (fd < 0)
+		return 0;
+	ssize_t size = read(fd, list, sizeof list - 1);
+	close(fd);
+	list[size < 0 ? 0 : size] = 0;
+	int killed = 0;
+	char *end;
+	for (char *at = list;; at = end) {
+		long pid = strtol(at, &end, 10);
+		if (pid <= 0 || *end != ' ') // a PID without its separator is truncated
+			return killed;
+		killed += kill(pid, SIGKILL) == 0;
+	}
+}
+
+// reap_descendants kills one generation after another. The shim kills any process that this one may not signal.
+static void reap_descendants(void) {
+	for (int killed; (killed = kill_children()) > 0;)
+		while (killed--)
+			if (waitpid(-1, NULL, 0) < 0)
+				return;
+}
+
+enum kind { INIT, FIRST, DOCKER, DEBUG, REAPER };
 
 static void run(enum kind as, char **argv) {
 	sigset_t all, none;
@@ -296,7 +361,7 @@ static void run(enum kind as, char **argv) {
 
 	if (getpid() != 1) // adopt the container's orphans even without a PID namespace
 		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-	if (as == DEBUG)
+	if (as == DEBUG || as == REAPER)
 		join();
 	else
 		receive_restrictions();
@@ -304,6 +369,8 @@ static void run(enum kind as, char **argv) {
 	// could at worst report that it has exited.
 	if (as != DOCKER)
 		prctl(PR_SET_DUMPABLE, 0);
+	if (as == REAPER)
+		enter_pid_namespace(argv);
 	char kind;
 	if (as == FIRST) {
 		int failed = become_command(argv[0], argv + 1, &none, &kind);
@@ -327,7 +394,7 @@ static void run(enum kind as, char **argv) {
 		}
 		if (sig != SIGCHLD) {
 			if (command)
-				kill(command, sig);
+				kill(command, as == REAPER && sig == SIGTERM ? SIGKILL : sig);
 			continue;
 		}
 		for (;;) {
@@ -337,6 +404,8 @@ static void run(enum kind as, char **argv) {
 				break;
 			if (pid == command) {
 				report('X', status);
+				if (as == REAPER)
+					reap_descendants();
 				_exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
 			}
 		}
@@ -370,6 +439,8 @@ __attribute__((constructor)) static void muster_init(int argc, char **argv) {
 		run(DOCKER, argv + 2);
 	if (argc >= 4 && strcmp(argv[1], "muster-debug") == 0)
 		run(DEBUG, argv + 2);
+	if (argc >= 4 && strcmp(argv[1], "muster-reaper") == 0)
+		run(REAPER, argv + 2);
 	if (argc >= 2 && strcmp(argv[1], "muster-keep") == 0)
 		muster_keep(argc, argv);
 	if (argc >= 2 && strcmp(argv[0], "muster-shim") == 0) {

@@ -44,6 +44,7 @@ type Task struct {
 	Stop     int    `json:",omitempty"` // stop signal; 0 means SIGTERM
 	Docker   bool   `json:",omitempty"` // provide what Docker images expect: access to /proc/1, and /.dockerenv
 	First    bool   `json:",omitempty"` // run the command as PID 1, without an init process
+	Reaper   bool   `json:",omitempty"` // with Debug, run the command under a process that kills and reaps its descendants
 	Netns    string // path of the network namespace to join; "" shares the host's
 
 	Sysctls  map[string]string `json:",omitempty"` // kernel parameters to set in the container's own namespaces
