@@ -20,6 +20,7 @@ var remedyTests = []string{
 		{'id': 'd', 'lastCrash': {'time': NOW, 'repeated': true}, 'repair': {'failed': true, 'stableIsDefault': true}}]`,
 	`'nodes': [{'agent': 'up', 'name': 'n'}, {'agent': 'down', 'state': 'silent'}], 'services': [{'id': 'global;', 'shortfall': 'x'}]`,
 	`'lostVolumes': [{'service': '/g;/a', 'groupVolume': 'v', 'host': 'h'}]`,
+	`'jobs': [{'id': 'a', 'skippedRuns': {'since': PAST, 'blocker': 'r', 'node': 'n'}}]`,
 	`'rolloutFailures': [{'node': 'a', 'kind': 'reboot'}]`,
 	`'upgrade': {'unverified': true, 'failed': [{'name': 'a'}], 'withoutKeys': [{'name': 'b'}]}`,
 	`'security': {'notSecured': true, 'noAdmin': true}`,
