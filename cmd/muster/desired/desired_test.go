@@ -183,6 +183,20 @@ func TestExportOmitsManagedObjectsAndOverwritesNothing(t *testing.T) {
 	}
 }
 
+func TestExportWritesNoMaskedValues(t *testing.T) {
+	cluster := maps.Clone(responses)
+	cluster["/roles"], cluster["/muster/v1/configs"], cluster["/v1/jobs"] = `{}`, `{}`, `[]`
+	cluster["/muster/v1/browse/service-definition"] = `{"text":"env: {A: REDACTED}"}`
+	for _, deploys := range []bool{false, true} {
+		cluster["/muster/v1/whoami"] = fmt.Sprintf(`{"may":{"deploy":%t}}`, deploys)
+		dir := t.TempDir()
+		_, err := run(t, cluster, "export", dir)
+		if files, _ := filepath.Glob(filepath.Join(dir, "*")); (err == nil) != deploys || (len(files) > 0) != deploys {
+			t.Errorf("may deploy: %t: got %q and %v", deploys, files, err)
+		}
+	}
+}
+
 func TestExportFailsIfNothingCanBeListed(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()

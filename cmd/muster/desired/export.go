@@ -1,9 +1,11 @@
 package desired
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,6 +15,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/node/users"
+	"muster/offers/acl/mask"
 )
 
 // exportAll writes the definitions of all objects, and returns their number by kind.dir. It reads everything first,
@@ -45,6 +49,9 @@ func (s *session) exportAll() (map[string]int, error) {
 	if len(counts) == 0 {
 		return nil, errors.New("nothing could be exported: check the address in --api and your permissions")
 	}
+	if err := s.checkUnmasked(files); err != nil {
+		return nil, err
+	}
 	for name, data := range files {
 		name = filepath.Join(s.dir, name)
 		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
@@ -55,6 +62,21 @@ func (s *session) exportAll() (map[string]int, error) {
 		}
 	}
 	return counts, nil
+}
+
+// checkUnmasked fails if the cluster has hidden values in the files, because applying them would deploy the placeholder.
+func (s *session) checkUnmasked(files map[string][]byte) error {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !bytes.Contains(files[name], []byte(mask.Placeholder)) {
+			continue
+		}
+		var who users.Identity
+		if err := s.nodes.GetJSON(s.cmd.Context(), users.WhoamiPath, &who); err != nil || who.May.Deploy {
+			return err
+		}
+		return fmt.Errorf("%s has values that you may not read: export it with a deployer's token", name)
+	}
+	return nil
 }
 
 // exportAll returns YAML documents by file name, and their number.
