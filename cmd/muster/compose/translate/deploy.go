@@ -220,7 +220,7 @@ func (s *service) takeRestartPolicy() {
 // defaultRestartPolicy follows Docker, except for servers. Most files omit their policy too, and a cluster must restart
 // them after a crash.
 func (s *service) defaultRestartPolicy() string {
-	if s.serves {
+	if s.serves || s.global {
 		return definition.RestartOnFailure
 	}
 	if s.Deployed[s.ID].Restarts { // an edit, such as removing a port, must not disable restarts

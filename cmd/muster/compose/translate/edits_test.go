@@ -287,6 +287,7 @@ func TestOnlyServersRestartByDefault(t *testing.T) {
 		`a: {image: i, expose: [80]}`:                              "!" + never,
 		`a: {image: i, healthcheck: {test: ok}}`:                   "!" + never,
 		`a: {image: i, scale: 2}`:                                  never,
+		`a: {image: i, deploy: {mode: global}}`:                    "!" + never,
 	} {
 		expect(t, file, newFakeCluster().up(t, file), []string{want, "!error"})
 	}

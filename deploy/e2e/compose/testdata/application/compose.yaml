@@ -41,7 +41,6 @@ services:
     <<: *client
     command: [nc, -ll, -p, "5140", -e, sh, /www/ship.sh]
     volumes: ["./www:/www:ro"]
-    restart: on-failure
     deploy: {mode: global}
 
   report:
