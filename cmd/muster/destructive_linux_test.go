@@ -24,6 +24,7 @@ var destructiveLines = []struct {
 	warns        bool // it names the effect even if it does not ask
 }{
 	{line: "service rm web", effect: "delete the service /web, and stop 2 instances"},
+	{line: "service run group.yaml --prune", effect: "delete /store/mail", ownDryRun: true},
 	{line: "service scale web 0", effect: "scale /web from 2 instances to 0"},
 	{line: "service wipe web 0", effect: "stop any instance of /web"},
 	{line: "job stop report", effect: "stop the run r1 of the job report"},
@@ -61,6 +62,7 @@ func TestDestructiveCommandsAskOnlyAtATerminal(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeFile(t, "tree/jobs/.keep", "")
 	writeFile(t, "node/.keep", "")
+	writeFile(t, "group.yaml", "{id: /store, apps: []}")
 
 	for _, test := range destructiveLines {
 		expect := func(situation string, r runResult, wantsWrite, wantsEffect bool) {

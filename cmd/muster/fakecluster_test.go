@@ -88,6 +88,9 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/v2/apps" && r.URL.Query().Get("id") == "/shop/" {
 		response = `{"apps": [` + fakeComposeApp + `]}`
 	}
+	if r.URL.Path == "/v2/apps" && r.Method == http.MethodPut {
+		response = `{"changes": [{"id": "/store/mail", "before": {}}]}`
+	}
 
 	if !isRead {
 		f.writes.Add(1)

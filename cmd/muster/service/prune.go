@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/marathon"
@@ -15,7 +16,7 @@ import (
 )
 
 // checkDeletions fails if a group among the definitions would delete a member that the user has not asked to prune. The
-// API replaces a group's members, as Marathon does.
+// API replaces a group's members, as Marathon does. At a terminal, the user has to confirm the deletions.
 func checkDeletions(c *cobra.Command, nodes *client.Client, home definition.Home, definitions []any) error {
 	hasGroup := slices.ContainsFunc(definitions, func(one any) bool {
 		fields, _ := one.(map[string]any)
@@ -42,10 +43,12 @@ func checkDeletions(c *cobra.Command, nodes *client.Client, home definition.Home
 		return err
 	}
 	var errs []error
+	var effects []string
 	for _, change := range p.Changes {
 		if change.Before == nil || change.After != nil {
 			continue
 		}
+		effects = append(effects, "delete "+change.ID+" and its versions")
 		if project := change.Before.Labels[composelabel.Project]; project != "" {
 			errs = append(errs, fmt.Errorf("the group would delete %s, which belongs to the Compose project %s: "+
 				"define the file's services with their full IDs instead of in a group", change.ID, project))
@@ -53,5 +56,8 @@ func checkDeletions(c *cobra.Command, nodes *client.Client, home definition.Home
 			errs = append(errs, fmt.Errorf("%s is missing from its group: add it, or use --prune to delete it", change.ID))
 		}
 	}
-	return errors.Join(errs...)
+	if len(errs) > 0 || cli.IsDryRun(c) { // the plan shows the deletions
+		return errors.Join(errs...)
+	}
+	return cli.ApproveEffects(c, effects...)
 }

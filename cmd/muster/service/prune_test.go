@@ -24,7 +24,7 @@ func TestGroupDeletesItsOtherMembersOnlyWithPrune(t *testing.T) {
 				return
 			}
 			io.WriteString(w, `{"changes": [`+c.change+`]}`)
-		}, "{id: /store, apps: [{id: web}]}", "run", c.flag, "-")
+		}, "{id: /store, apps: [{id: web}]}", "run", c.flag, "--yes", "-")
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s with %s: got %v, want %q", c.change, c.flag, err, c.want)
 		}

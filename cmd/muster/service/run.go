@@ -79,7 +79,7 @@ To publish a service on the ingress nodes, with TLS, add: expose: [{host: shop.e
 	c.Example = `  muster service run web.yaml
   muster service run --in-turn brokers.yaml
   muster service run - <<< '{"id": "web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
-	return c
+	return cli.MarkDestructive(c)
 }
 
 // runRequest returns the request that deploys definitions. For a single service, it waits for no other.
