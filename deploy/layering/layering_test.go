@@ -99,7 +99,7 @@ var mayImport = map[string][]string{
 	"node/monitoring/usage/recorder": {"offers/lib/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings":        {"offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
-	"node/problems":                 {"offers/registry/gate", "offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
+	"node/problems":                 {"offers/extension/pool", "offers/registry/gate", "offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
 	"node/monitoring/problemclient": {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
 	"node/monitoring/problemapi":    {"node/monitoring/problemclient", "node/problems", "node/client"},
 	"node/monitoring/problemsource": {"node/apitypes", "node/monitoring", "node/problems", "node/agent", "node/api", "node/frameworks", "node/network", "node/peers", "node/volumes/csi", "offers", "p2p"},

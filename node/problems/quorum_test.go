@@ -20,6 +20,9 @@ func members(text string) *Snapshot {
 		if slices.Contains(flags, "zone") {
 			n.Zone = lan
 		}
+		if slices.Contains(flags, "shops") {
+			n.Pool = "shops"
+		}
 		s.Nodes = append(s.Nodes, n)
 	}
 	return s
@@ -62,6 +65,7 @@ func TestToleranceNamesTheFailureAndItsRemedy(t *testing.T) {
 		{"a@x:leader,api s@y:worker,nat t@z:worker,nat", "single_voter:c", "cannot reach the API", "promote"},
 		{"a@x:leader,api", "single_voter:c", "only a snapshot", ""},
 		{"a@x:leader b@x:standby w@x:worker", "single_voter:c", "`muster node promote w`", "only a snapshot"},
+		{"a@x:leader b@x:standby w@x:worker,shops", "single_voter:c", "`muster token create`", "promote"},
 		{"a@x:leader b@x:standby w@x:worker,temporary", "single_voter:c", "`muster token create`", "promote"},
 		{"a@x:leader,api B@x:voter c@x:voter", "single_point_of_failure:a", "set api-b --node B api=0.0.0.0:5050`", ""},
 		{"a@x:leader,api s@y:voter,nat,api t@z:voter,nat,api", "single_point_of_failure:a", "last relay", "promote"},

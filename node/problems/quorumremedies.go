@@ -1,9 +1,11 @@
 package problems
 
 import (
+	"cmp"
 	"strings"
 
 	"muster/node/problems/tolerance"
+	"muster/offers/extension/pool"
 )
 
 const (
@@ -51,7 +53,10 @@ func (c *Cluster) addVoters(count int, exceptSite string) string {
 	if count > 1 {
 		join = Remedyf("add %d machines with `muster token create --uses %[1]d`", count)
 	}
-	workers := c.candidates(exceptSite, func(n Node) bool { return n.Role == "worker" || n.Role == "gateway" })
+	// A promoted node gets all keys, and other pools hold machines that are trusted less, such as those in shops.
+	workers := c.candidates(exceptSite, func(n Node) bool {
+		return (n.Role == "worker" || n.Role == "gateway") && cmp.Or(n.Pool, pool.Default) == pool.Default
+	})
 	if len(workers) < count {
 		return join
 	}
