@@ -52,9 +52,13 @@ func restartForNewAPI(c *cobra.Command, trials *trial.Daemon, api string, log *s
 }
 
 func validateSettings(c *cobra.Command) error {
-	_, err := settings.Read(c)
-	if err == nil {
-		output.Notef(c, "The settings are valid for muster %s.", c.Root().Version)
+	cfg, err := settings.Read(c)
+	if err != nil {
+		return err
 	}
-	return err
+	if _, err := cfg.Snapshots.EncryptionKey(); err != nil {
+		return err
+	}
+	output.Notef(c, "The settings are valid for muster %s.", c.Root().Version)
+	return nil
 }
