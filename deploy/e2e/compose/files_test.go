@@ -13,12 +13,13 @@ import (
 // The service is global, so its bind mount is a config. It crashes in its first run.
 const ownFilesFile = `
 name: own
+configs: {conf: {content: '-'}}
 services:
   web:
     image: box
     init: true
     deploy: {mode: global}
-    volumes: ["./conf:/conf"]
+    configs: [conf]
     command: [sh, -c, 'echo -n a >>/runs; echo -n b >>/conf; [ $$(cat /runs) != a ] && exec sleep 9999']
   first:
     image: box
@@ -43,7 +44,6 @@ func TestComposeContainerKeepsItsFilesUntilRecreated_Long(t *testing.T) {
 	}
 	dir, u := filepath.Dir(e2e.StartComposeCluster(t).Dir), composeUser{t, t.TempDir()}
 	e2e.NoError(t, os.WriteFile(filepath.Join(u.dir, "compose.yaml"), []byte(ownFilesFile), 0o644))
-	e2e.NoError(t, os.WriteFile(filepath.Join(u.dir, "conf"), []byte("-"), 0o644))
 
 	const read = "exec web cat /runs /conf"
 	e2e.NoError(t, u.command("up", "-d").Run())
