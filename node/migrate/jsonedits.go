@@ -81,6 +81,28 @@ func editFields(edit jsonEdit, names ...string) jsonEdit {
 	}
 }
 
+// editInTurn applies each edit to the result of the earlier ones.
+func editInTurn(edits []jsonEdit) jsonEdit {
+	return func(value []byte) (result []byte) {
+		for _, edit := range edits {
+			if edited := edit(value); edited != nil {
+				value, result = edited, edited
+			}
+		}
+		return result
+	}
+}
+
+// setField returns an object with one field set, or nil if it is no object.
+func setField(object []byte, name string, value any) []byte {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(object, &fields) != nil || fields == nil {
+		return nil
+	}
+	fields[name] = encodeDecoded(value)
+	return encodeDecoded(fields)
+}
+
 // encodeDecoded encodes a value that was decoded from JSON, which cannot fail.
 func encodeDecoded(v any) []byte {
 	text, _ := json.Marshal(v)

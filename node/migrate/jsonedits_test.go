@@ -26,8 +26,11 @@ func expectEntries(t *testing.T, s *registry.State, store string, want map[strin
 		if stored == nil && text == "" {
 			continue
 		}
-		if json.Unmarshal(stored, &got) != nil || json.Unmarshal([]byte(text), &wanted) != nil ||
-			!reflect.DeepEqual(got, wanted) {
+		decoded := json.Unmarshal(stored, &got) == nil && json.Unmarshal([]byte(text), &wanted) == nil
+		if fields, ok := got.(map[string]any); ok {
+			delete(fields, safeDefaultsField) // every entry with definitions gets it
+		}
+		if !decoded || !reflect.DeepEqual(got, wanted) {
 			t.Errorf("%s: got %s, want %s", key, stored, text)
 		}
 	}

@@ -15,10 +15,7 @@ const servicesStore = "services"
 // editServiceDefinitions applies an edit to every stored definition, including those that a rollback can restore.
 func editServiceDefinitions(s *registry.State, edit jsonEdit) []*registry.Entry {
 	e := newEntryEdits(s, servicesStore)
-	previous := editFields(editFields(edit), "previous")
-	for prefix, convert := range map[string]jsonEdit{
-		"service/": editFields(edit, "app", "active"), "version/": edit, "deployment/": previous, "past/": previous,
-	} {
+	for prefix, convert := range definitionEdits(edit) {
 		for key, value := range s.EntriesWithPrefix(servicesStore, prefix) {
 			if converted := convert(value); converted != nil {
 				e.changed[key] = converted
@@ -26,6 +23,14 @@ func editServiceDefinitions(s *registry.State, edit jsonEdit) []*registry.Entry 
 		}
 	}
 	return e.entries()
+}
+
+// definitionEdits returns the edits that apply edit to the definitions in an entry, by the prefix of the entry's key.
+func definitionEdits(edit jsonEdit) map[string]jsonEdit {
+	previous := editFields(editFields(edit), "previous")
+	return map[string]jsonEdit{
+		"service/": editFields(edit, "app", "active"), "version/": edit, "deployment/": previous, "past/": previous,
+	}
 }
 
 // pinSharedPodLimits gives the field legacySharedCgroups to the pods from before 0.3.0. Their containers share one

@@ -30,6 +30,7 @@ var stateSteps = []stateStep{
 	{"unavailable volumes", nameUnavailableVolumes},
 	{"backup results", splitBackupResults},
 	{"compose projects", pinComposeNetworking},
+	{"old defaults", pinOldDefaults},
 	{"idle virtual IPs", renewIdleVIPs},
 	{"Kubernetes clusters", completeKubernetesClusters},
 }

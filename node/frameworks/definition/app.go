@@ -75,6 +75,9 @@ type App struct {
 	NodeLabels []string `json:"nodeLabels,omitempty"`
 	Locality   string   `json:"locality,omitempty" enum:"site node cluster"` // see netmap.Locality
 
+	// AllowAll is a muster extension. It admits every client to a service that its team or its networks would isolate.
+	AllowAll bool `json:"allowAll,omitempty" since:"8,optional"`
+
 	// SelfReplicating lets an instance start empty if its volumes are lost, because it rebuilds their data.
 	SelfReplicating bool `json:"selfReplicating,omitempty"`
 

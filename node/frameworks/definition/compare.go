@@ -49,6 +49,7 @@ func (a *App) taskFields() *App {
 	t.ExecutorResources, t.Autoscale, t.Standby = nil, nil, nil
 	t.Backup, t.RestartPolicy, t.MaxRestarts, t.Locality = nil, "", 0, ""
 	t.Expose, t.AllowFrom, t.Publish, t.Aliases, t.FailOpen = nil, nil, nil, nil, false
+	t.AllowAll = false
 	t.Labels = nil // tasks keep the labels that they were started with
 
 	if o := composelabel.Parse(a.Labels); o.NetworkOf != "" || o.NetworkShared { // the agent and the policy must agree

@@ -14,6 +14,7 @@ type PodForm struct {
 	Networks            []Network           `json:"networks"`
 	Expose              []Expose            `json:"expose,omitempty"`
 	AllowFrom           []string            `json:"allowFrom,omitempty"`
+	AllowAll            bool                `json:"allowAll,omitempty" since:"8,optional"`
 	Offline             Offline             `json:"offline,omitzero"`
 	Backup              *Backup             `json:"backup,omitempty"`
 	Standby             *Standby            `json:"standby,omitempty"`
@@ -100,6 +101,7 @@ func (f PodForm) app() *App {
 		Instances: f.Scaling.Instances, Networks: f.Networks, Expose: f.Expose, AllowFrom: f.AllowFrom,
 		Offline: f.Offline, Configs: f.Configs, Backup: f.Backup, Standby: f.Standby,
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
+		AllowAll:              f.AllowAll,
 		SelfReplicating:       f.SelfReplicating,
 		CPUClass:              f.CPUClass,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
@@ -126,7 +128,7 @@ func (a *App) PodForm() PodForm {
 		ID: a.ID, Version: a.Version, User: a.User, Environment: a.Env, Secrets: a.Secrets, Labels: a.Labels,
 		Scaling: Scaling{"fixed", a.Instances}, Role: a.Role, Networks: a.Networks,
 		Expose: a.Expose, AllowFrom: a.AllowFrom, Offline: a.Offline, Configs: a.Configs, Backup: a.Backup,
-		Standby:    a.Standby,
+		Standby: a.Standby, AllowAll: a.AllowAll,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
 		SelfReplicating: a.SelfReplicating, CPUClass: a.CPUClass,
 		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.LegacySharedCgroups,

@@ -97,6 +97,9 @@ func (v *violations) httpRoute(at string, e Expose) {
 }
 
 func (a *App) validateAllowFrom(v *violations) {
+	if a.AllowAll && len(a.AllowFrom) > 0 {
+		v.add("/allowAll", "got true, but allowFrom restricts the clients: remove one of the two")
+	}
 	if !v.atMost("/allowFrom", len(a.AllowFrom), maxAllowFrom) {
 		return
 	}

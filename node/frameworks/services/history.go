@@ -12,13 +12,14 @@ type past struct {
 	Version  string                     `json:"version"`
 	Previous map[string]*definition.App `json:"previous"`
 	Groups   GroupChange                `json:"groups,omitempty"`
+	defaultsMark
 }
 
 // maxPast is how many deployments the history holds.
 const maxPast = 100
 
 func (ns *namespace) recordHistory(d *Deployment) {
-	p := past{d.Version, d.Previous, d.PreviousGroups}
+	p := past{Version: d.Version, Previous: d.Previous, Groups: d.PreviousGroups}
 	ns.past = append(ns.past, p)
 	ns.write(pastKeys+p.Version, p)
 	for len(ns.past) > maxPast {

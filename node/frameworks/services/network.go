@@ -16,6 +16,7 @@ import (
 type NetworkDefinition struct {
 	ID        string
 	AllowFrom []string
+	AllowAll  bool
 	Routes    []route.Route
 	Ports     []DeclaredPort
 	Published []route.Published
@@ -89,6 +90,7 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	}
 	d.LeftBehind = r.LeftBehind
 	a := cmp.Or(r.App, r.Active, &definition.App{})
+	d.AllowAll = a.AllowAll
 	for _, p := range a.PortDefinitions {
 		d.Ports = append(d.Ports, DeclaredPort{p.Name, uint16(p.Port)})
 	}

@@ -40,6 +40,7 @@ type mark struct {
 type versionRecord struct {
 	*definition.App
 	mark
+	defaultsMark
 }
 
 func versionKey(a *definition.App) string { return versionKeys + a.Version + a.ID }
@@ -122,7 +123,7 @@ func (sv *Service) storeVersion(images imageChoice) {
 }
 
 func (sv *Service) writeVersion(n int) {
-	sv.write(versionKey(sv.versions[n]), versionRecord{sv.versions[n], sv.marks[n]})
+	sv.write(versionKey(sv.versions[n]), versionRecord{App: sv.versions[n], mark: sv.marks[n]})
 }
 
 // markAbandoned marks the latest version if next replaces it before its final wave has finished. next may be nil.

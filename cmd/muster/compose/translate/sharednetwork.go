@@ -69,7 +69,7 @@ func (s *service) joinNetworkOf(owner *service) {
 		"dns": len(take(&c.DNS)) > 0, "dns_search": len(take(&c.DNSSearch)) > 0, "dns_opt": len(take(&c.DNSOpts)) > 0,
 		"extra_hosts": len(take(&c.ExtraHosts)) > 0,
 	}
-	for _, field := range []string{"allowFrom", "expose", "networks", "publish"} {
+	for _, field := range []string{"allowAll", "allowFrom", "expose", "networks", "publish"} {
 		conflicts[join(extensionKey, field)] = s.extra[field] != nil
 	}
 	for _, key := range sortedKeys(conflicts) {
