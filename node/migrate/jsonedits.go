@@ -47,6 +47,13 @@ func (e entryEdits) set(key, field string, value any) {
 	e.changed[key], _ = json.Marshal(fields) // likewise
 }
 
+// edit changes a stored entry.
+func (e entryEdits) edit(key string, edit jsonEdit) {
+	if edited := edit(e.stored[key]); edited != nil {
+		e.changed[key] = edited
+	}
+}
+
 func (e entryEdits) entries() (all []*registry.Entry) {
 	for _, key := range slices.Sorted(maps.Keys(e.changed)) {
 		all = append(all, put(e.store, key, e.changed[key]))

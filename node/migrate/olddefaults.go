@@ -2,19 +2,21 @@ package migrate
 
 import (
 	"encoding/json"
+	"path"
 
 	"muster/offers/registry"
 )
 
-// In a service's definition, some absent fields mean less access than they did up to 0.7.0. The shape of a definition
+// In a definition, some absent fields mean less access than they did up to 0.7.0. The shape of a definition
 // does not show which meaning its author had, so this release marks each entry that it stores. 0.7.0 drops that mark
 // together with the fields that it does not know.
 
 // safeDefaultsField is the mark.
 const safeDefaultsField = "safeDefaults"
 
-// oldDefaultPins return the edits that write an old default into a definition, as an ordinary field.
+// oldDefaultPins return the edits that write an old default into a service's definition, as an ordinary field.
 var oldDefaultPins = []func(*registry.State) jsonEdit{
+	pinComposeReach,
 	pinOpenInternalNetworks,
 }
 
@@ -26,15 +28,35 @@ func pinOldDefaults(s *registry.State) []*registry.Entry {
 	}
 	e := newEntryEdits(s, servicesStore)
 	for prefix, edit := range definitionEdits(editInTurn(pins)) {
-		for key, fields := range decodeEntries[map[string]json.RawMessage](e.stored, prefix) {
-			if fields == nil || fields[safeDefaultsField] != nil {
-				continue
-			}
-			if edited := edit(e.stored[prefix+key]); edited != nil {
-				e.changed[prefix+key] = edited
-			}
-			e.set(prefix+key, safeDefaultsField, true)
+		for _, key := range e.unmarked(prefix) {
+			e.edit(key, edit)
+			e.set(key, safeDefaultsField, true)
 		}
 	}
 	return e.entries()
+}
+
+// pinOldJobDefaults is like pinOldDefaults for jobs. The mark of a job covers its versions.
+func pinOldJobDefaults(s *registry.State) []*registry.Entry {
+	e, edit := newEntryEdits(s, jobsStore), editFields(pinComposeReach(s), "job")
+	for _, key := range e.unmarked("job/") {
+		e.edit(key, edit)
+		e.set(key, safeDefaultsField, true)
+	}
+	for key := range s.EntriesWithPrefix(jobsStore, "version/") {
+		if job := path.Base(path.Dir(key)); e.changed["job/"+job] != nil {
+			e.edit(key, edit)
+		}
+	}
+	return e.entries()
+}
+
+// unmarked returns the keys of the decodable entries that have a prefix, and lack the mark.
+func (e entryEdits) unmarked(prefix string) (keys []string) {
+	for rest, fields := range decodeEntries[map[string]json.RawMessage](e.stored, prefix) {
+		if fields != nil && fields[safeDefaultsField] == nil {
+			keys = append(keys, prefix+rest)
+		}
+	}
+	return keys
 }

@@ -31,6 +31,28 @@ func TestOldDefaultsArePinnedOnlyInEntriesOfEarlierReleases(t *testing.T) {
 	}
 }
 
+func TestComposeUnitsKeepTheReachThatTheyMayRelyOn(t *testing.T) {
+	const labels = `"labels": {"muster.compose.project": "pay"`
+	for _, c := range []struct {
+		other, more string
+		want        bool
+	}{
+		{"service/db", "", true},
+		{"service/blog/db", "", false},
+		{"service/blog/db", `, "muster.compose.internal": "true"`, true},
+	} {
+		s := stateWith(t, put("services", c.other, []byte(`{"app": {}}`)),
+			put("services", "service/pay/web", []byte(`{"app": {`+labels+c.more+`}}}`)),
+			put("jobs", "job/pay.report", []byte(`{"job": {`+labels+c.more+`}}}`)))
+		migrateState(t, s)
+		for _, got := range [][]byte{s.Entry("services", "service/pay/web"), s.Entry("jobs", "job/pay.report")} {
+			if strings.Contains(string(got), `"muster.compose.reach":"cluster"`) != c.want {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		}
+	}
+}
+
 func TestOnlyUnrestrictedInternalServicesStayOpen(t *testing.T) {
 	for _, app := range []string{
 		`{"labels": {"muster.compose.networks": "shop_back"}}`,

@@ -16,10 +16,8 @@ const servicesStore = "services"
 func editServiceDefinitions(s *registry.State, edit jsonEdit) []*registry.Entry {
 	e := newEntryEdits(s, servicesStore)
 	for prefix, convert := range definitionEdits(edit) {
-		for key, value := range s.EntriesWithPrefix(servicesStore, prefix) {
-			if converted := convert(value); converted != nil {
-				e.changed[key] = converted
-			}
+		for key := range s.EntriesWithPrefix(servicesStore, prefix) {
+			e.edit(key, convert)
 		}
 	}
 	return e.entries()

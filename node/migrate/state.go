@@ -31,6 +31,7 @@ var stateSteps = []stateStep{
 	{"backup results", splitBackupResults},
 	{"compose projects", pinComposeNetworking},
 	{"old defaults", pinOldDefaults},
+	{"old defaults of jobs", pinOldJobDefaults},
 	{"idle virtual IPs", renewIdleVIPs},
 	{"Kubernetes clusters", completeKubernetesClusters},
 }

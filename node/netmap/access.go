@@ -54,7 +54,7 @@ func (m *Map) Workloads() []*Service {
 			continue
 		}
 		if jobs[t.Path] == nil {
-			jobs[t.Path] = &Service{ID: t.Path}
+			jobs[t.Path] = &Service{ID: t.Path, Compose: t.Compose}
 			all = append(all, jobs[t.Path])
 		}
 		if t.Group != "" {
@@ -78,6 +78,11 @@ func (s *Service) Admits(client string) bool {
 		return ok && (rest == "" || rest[0] == '/')
 	}
 	return len(s.AllowFrom) == 0 || client != "" && (client == s.ID || slices.ContainsFunc(s.AllowFrom, matches))
+}
+
+// AdmitsMember is like Admits, and also checks the client's Compose networks, which may be nil.
+func (s *Service) AdmitsMember(client string, networks *Compose) bool {
+	return s.Admits(client) && !s.Compose.Excludes(networks)
 }
 
 // RoutePort returns the port of the backend that a route selects, or 0 if there is none. If no port has the route's

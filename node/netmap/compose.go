@@ -29,6 +29,11 @@ type Compose struct {
 	Internal bool         `json:"internal,omitempty"` // its containers reach nothing outside the cluster network
 	DNS      []netip.Addr `json:"dns,omitempty"`      // replaces the machine's name servers
 
+	// StaysInNetworks limits its short names to its networks, and with Internal its connections too.
+	StaysInNetworks bool `json:"stays,omitempty"`
+	// MembersOnly narrows Service.AllowFrom to the containers that share one of its networks.
+	MembersOnly bool `json:"members_only,omitempty"`
+
 	Addresses map[string]netip.Addr `json:"addresses,omitempty"` // the fixed IPv4 addresses, by network
 
 	UsesVIP       bool   `json:"uses_vip,omitempty"` // see ResolvesToVIP
@@ -58,9 +63,11 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 	c := &Compose{Group: group, Project: project, Service: value(composelabel.Service)}
 	c.CurrentEdition = value(composelabel.Edition) == composelabel.CurrentEdition
 	c.UsesVIP = value(composelabel.EndpointMode) == "vip"
+	c.StaysInNetworks = value(composelabel.Reach) != composelabel.WholeCluster
 	c.ContainerName = value(composelabel.ContainerName)
 	if names := value(composelabel.Networks); names != "" {
 		c.Internal = value(composelabel.Internal) == "true"
+		c.MembersOnly = c.Internal
 		for name := range strings.SplitSeq(names, ",") {
 			if len(c.Networks) < MaxNetworks && !slices.Contains(c.Networks, name) {
 				c.Networks = append(c.Networks, name)
@@ -112,6 +119,14 @@ func (c *Compose) Joined() []string {
 func (c *Compose) SeparatedFrom(other *Compose) bool {
 	return c.HasNetworks() && other.HasNetworks() && c.Group == other.Group && len(c.SharedNetworks(other)) == 0
 }
+
+// Excludes reports whether c admits only the members of its networks, and client is not one. Either may be nil.
+func (c *Compose) Excludes(client *Compose) bool {
+	return c != nil && c.MembersOnly && (client == nil || len(c.SharedNetworks(client)) == 0)
+}
+
+// Enclosed reports whether the containers may connect only to their own node and to the members of their networks.
+func (c *Compose) Enclosed() bool { return c != nil && c.Internal && c.StaysInNetworks }
 
 // ResolvesToVIP reports whether the service's name and aliases resolve to its virtual IP instead of its containers.
 func (c *Compose) ResolvesToVIP() bool { return c.UsesVIP || !c.CurrentEdition }

@@ -129,14 +129,15 @@ func TestComposeNetworksBehaveAsInDocker_Long(t *testing.T) {
 	expect("client", "^"+e2e.InternetGateway)
 	proxy, web := expect("server", address), expect("web/server", address)
 	db, cache := expect("shop-web-1/db.shop_back/server", address), expect("web.shop_default/cache/server", address)
-	expect("wiki/db.shop.muster/server", db)
+	expect("wiki/web.shop.muster/server", web)
 	expect("web/cache/192.0.2.7/192.0.2.7/server", db)
 	expect("web/outside.test/", "hello")
 	expect("web/db/"+e2e.InternetGateway+"/", refused)
 	expect("db/server", refused)
 	vip, err := office.Resolve("db.shop.muster")
 	e2e.NoError(t, err)
-	for _, path := range []string{db, vip.String(), cache, "web/db/" + proxy, "wiki/sealed.shop.muster"} {
+	for _, path := range []string{db, vip.String(), cache, "web/db/" + proxy, "wiki/sealed.shop.muster",
+		"wiki/db.shop.muster", "web/db/wiki.blog.muster"} {
 		expect(path+"/server", dropped)
 	}
 	office.AwaitOutput("network check /shop/proxy /shop/db", e2e.AnyExit, "add a common network")

@@ -212,6 +212,8 @@ func (l layout) filterChains() []nft.Chain {
 			nft.All(nft.In(internalSet, nft.Source), l.toSite(), nft.Goto(refuseChain)),
 			nft.All(nft.In(refusedSet, nft.Source, nft.Destination), nft.Goto(refuseChain)),
 			nft.All(nft.In(separatedSet, nft.Source, nft.Destination), nft.Drop),
+			// Drop, so that a client retransmits until its node has learned of a new neighbor.
+			nft.All(nft.In(enclosedSet, nft.Source), nft.NotIn(neighborSet, nft.Source, nft.Destination), nft.Drop),
 			nft.Jump(acceptPublishedChain),
 			nft.All(nft.In(openSet, endpoint...), nft.Accept),
 			nft.All(nft.In(openClientSet, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Source), nft.Accept),

@@ -2,12 +2,15 @@ package cluster
 
 import "net/netip"
 
-// Separation blocks new connections of a local container. Unlike a Restriction, it allows all that it does not name.
+// Separation blocks new connections of a local container. Unless it is Enclosed, it allows all that it does not name.
 type Separation struct {
 	Address      netip.Addr
 	Peers        []netip.Addr // blocked in both directions
 	Internal     bool         // the container reaches only its node and the cluster network
 	Disconnected bool         // the container reaches nothing, and no task reaches it
+
+	Enclosed  bool // the container reaches only its node and Neighbors
+	Neighbors []netip.Addr
 
 	// Redirects translates the destination addresses of the container's connections. The zero address refuses them.
 	Redirects map[netip.Addr]netip.Addr
@@ -28,6 +31,12 @@ func (c contents) addSeparation(s Separation) {
 	}
 	if s.Internal {
 		c.add(internalSet, address)
+	}
+	if s.Enclosed {
+		c.add(enclosedSet, address)
+	}
+	for _, neighbor := range s.Neighbors {
+		c.add(neighborSet, address, neighbor.AsSlice())
 	}
 	if s.Disconnected {
 		c.add(disconnectedSet, address)

@@ -44,6 +44,8 @@ const (
 
 	separatedSet    = "separated"    // pairs of containers that cannot connect to each other
 	refusedSet      = "refused"      // a container, and an address at which its connections are refused
+	enclosedSet     = "enclosed"     // containers that can connect only to their neighbors
+	neighborSet     = "neighbors"    // pairs of such a container and an address that it can connect to
 	internalSet     = "internal"     // containers that cannot connect to addresses outside the cluster network
 	disconnectedSet = "disconnected" // containers without any connections
 	redirectMap     = "redirects"    // container and destination address -> address
@@ -85,6 +87,8 @@ func declareSets(tx *nft.Transaction) {
 		{Name: separatedSet, Key: types{address, address}},
 		{Name: refusedSet, Key: types{address, address}},
 		{Name: redirectMap, Key: types{address, address}, Value: types{address}},
+		{Name: enclosedSet, Key: types{address}},
+		{Name: neighborSet, Key: types{address, address}},
 		{Name: internalSet, Key: types{address}},
 		{Name: disconnectedSet, Key: types{address}},
 		{Name: taskCgroupSet, Key: types{nftables.TypeCGroupV2}},

@@ -63,7 +63,7 @@ func (s *Scheduler) compile(
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := s.policy.RequireFields(record{def, schedules}); err != nil {
+	if err := s.policy.RequireFields(record{Job: def, Schedules: schedules}); err != nil {
 		return nil, nil, err
 	}
 	if err := s.checkSecrets(t); err != nil {

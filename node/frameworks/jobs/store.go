@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/offers/registry"
 )
 
@@ -55,9 +56,13 @@ func StoredBytes(state *registry.State) map[string]int64 {
 type record struct {
 	Job       *Job       `json:"job"`
 	Schedules []Schedule `json:"schedules,omitempty"`
+	definition.DefaultsMark
 }
 
-func (s *Scheduler) storeJob(j *job)    { s.driver.Write(jobPrefix+j.ID, record{j.Job, j.schedules}) }
+func (s *Scheduler) storeJob(j *job) {
+	s.driver.Write(jobPrefix+j.ID, record{Job: j.Job, Schedules: j.schedules})
+}
+
 func (s *Scheduler) storeClock(j *job)  { s.driver.Write(clockPrefix+j.ID, j.clock) }
 func (s *Scheduler) storeCounts(j *job) { s.driver.Write(countPrefix+j.ID, j.history) }
 

@@ -26,7 +26,7 @@ type Deployment struct {
 	UndoError      string                     `json:"undoError,omitempty"` // why the automatic rollback was rejected
 	// Automatic means that a change of a secret or config started the deployment. Any update may override it.
 	Automatic bool `json:"automatic,omitempty"`
-	defaultsMark
+	definition.DefaultsMark
 
 	timer   *timers.Timer
 	waiting int // index of the first possibly unfinished action in the current step

@@ -12,7 +12,7 @@ type past struct {
 	Version  string                     `json:"version"`
 	Previous map[string]*definition.App `json:"previous"`
 	Groups   GroupChange                `json:"groups,omitempty"`
-	defaultsMark
+	definition.DefaultsMark
 }
 
 // maxPast is how many deployments the history holds.

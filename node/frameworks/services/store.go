@@ -41,7 +41,7 @@ type serviceRecord struct {
 	Delay       float64         `json:"delay,omitempty"`  // in seconds
 	Until       time.Time       `json:"until,omitzero"`
 	LastFailure *Failure        `json:"lastFailure,omitempty"`
-	defaultsMark
+	definition.DefaultsMark
 	serviceModes
 	Rollout *rollout `json:"rollout,omitempty"`
 	Trial   *trial   `json:"trial,omitempty"`

@@ -40,7 +40,7 @@ type mark struct {
 type versionRecord struct {
 	*definition.App
 	mark
-	defaultsMark
+	definition.DefaultsMark
 }
 
 func versionKey(a *definition.App) string { return versionKeys + a.Version + a.ID }

@@ -28,6 +28,7 @@ type Catalog struct {
 func (in Catalog) declaredServices() map[string]*netmap.Service {
 	all := map[string]*netmap.Service{}
 	tenants := tenant.NewDirectory(in.Groups, in.Grants)
+	members := in.networkMembers()
 	for _, d := range in.Definitions {
 		s := &netmap.Service{Name: netmap.ServiceName(d.ID), ID: d.ID, AllowFrom: d.AllowFrom, Routes: d.Routes}
 		all[s.Name] = s
@@ -38,9 +39,13 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {
 			s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""
+			s.Compose.MembersOnly = s.Compose.Internal && !d.AllowAll && len(d.AllowFrom) == 0
+			if s.Compose.MembersOnly {
+				s.AllowFrom = members.projectsOf(s.Compose, tenants.Tenants)
+			}
 		}
 		if group, found := in.Groups.Find(d.ID); found {
-			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)
+			s.AllowFrom = group.LimitClients(d.ID, s.AllowFrom)
 		}
 	}
 	addKubernetes(all, in.Kubernetes)

@@ -66,6 +66,9 @@ func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host
 	if group.Isolated {
 		entry.Group = group.ID
 	}
+	if compose != nil && compose.MembersOnly {
+		entry.Group = compose.Group
+	}
 	return entry
 }
 

@@ -148,9 +148,19 @@ func (c *serviceChecker) nodeMayConnect() bool {
 // sharesNetwork fails if Compose networks separate the client from the service. Otherwise it adds no step.
 func (c *serviceChecker) sharesNetwork() bool {
 	for _, client := range c.all {
-		if s := c.service; client.Name == c.Client && client.Compose.SeparatedFrom(s.Compose) {
+		if client.Name != c.Client {
+			continue
+		}
+		switch s := c.service; {
+		case client.Compose.SeparatedFrom(s.Compose):
 			return c.fail(checkNetworks, "add a common network to both services in the Compose file",
 				"%s is in %s, but %s is in %s", s.ID, list(s.Compose.Networks), client.ID, list(client.Compose.Networks))
+		case s.Compose.Excludes(client.Compose):
+			return c.fail(checkNetworks, "add a common network to both services, or set allowFrom in x-muster",
+				"%s is only in internal networks, and %s is in none of them", s.ID, client.ID)
+		case client.Compose.Enclosed() && (s.Compose == nil || len(s.Compose.SharedNetworks(client.Compose)) == 0):
+			return c.fail(checkNetworks, "add a network that is not internal to "+client.ID,
+				"%s is only in internal networks, and %s is in none of them", client.ID, s.ID)
 		}
 	}
 	return true

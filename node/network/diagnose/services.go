@@ -145,5 +145,8 @@ func (s *Service) admits(client *Service) bool {
 	covers := func(allowed string) bool {
 		return strings.HasPrefix(client.ID+"/", strings.TrimSuffix(allowed, "/")+"/")
 	}
+	if s.Compose.Excludes(client.Compose) {
+		return false
+	}
 	return len(s.AllowFrom) == 0 || client.Name == s.Name || client.ID != "" && slices.ContainsFunc(s.AllowFrom, covers)
 }

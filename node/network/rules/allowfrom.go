@@ -53,12 +53,17 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 		}
 	}
 	for _, client := range c.services {
-		if client != s && !s.Admits(client.ID) {
+		if client != s && !s.AdmitsMember(client.ID, client.Compose) {
 			continue
 		}
 		for _, b := range client.Backends {
 			sources = append(sources, b.Address)
 			addMachine(b.Node)
+		}
+	}
+	for _, t := range c.Tasks { // a new local container need not wait for the leader
+		if networks := pendingNetworks(c.Map, t); networks != nil && s.AdmitsMember(t.Path, networks) {
+			sources = append(sources, t.Address)
 		}
 	}
 	if len(s.Routes) > 0 {

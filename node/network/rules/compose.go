@@ -19,9 +19,12 @@ func (c converter) separations() (out []cluster.Separation) {
 		}
 		own := members[address]
 		s := cluster.Separation{Address: address, Internal: own.Internal, Disconnected: own.Disconnected()}
+		s.Enclosed = own.Enclosed()
 		for _, peer := range addresses {
 			if peer != address && own.SeparatedFrom(members[peer]) {
 				s.Peers = append(s.Peers, peer)
+			} else if s.Enclosed && len(own.SharedNetworks(members[peer])) > 0 {
+				s.Neighbors = append(s.Neighbors, peer)
 			}
 		}
 		s.Redirects = c.fixedAddresses(own)
@@ -42,7 +45,7 @@ func (c converter) separations() (out []cluster.Separation) {
 func (c converter) fixedAddresses(client *netmap.Compose) map[netip.Addr]netip.Addr {
 	out := map[netip.Addr]netip.Addr{}
 	for _, s := range c.services {
-		if s.Compose == nil || s.Compose.Group != client.Group || !s.IsComposeService() {
+		if s.Name == "" || s.Compose == nil || s.Compose.Group != client.Group || !s.IsComposeService() {
 			continue
 		}
 		var to netip.Addr // refuses the connection, which would otherwise leave the node

@@ -26,8 +26,8 @@ func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
 	oldLabels := LocalTask{Backend: "new", Path: proxy.ID, Address: ip("10.213.1.4"), Compose: db.Compose}
 
 	got := fmt.Sprint(Convert(m, Conditions{Tasks: []LocalTask{listed, job, oldLabels}}).Separations)
-	const want = "[{10.213.1.2 [10.213.1.3 10.213.1.4 10.213.2.2 10.213.3.2] false false map[]} " +
-		"{10.213.1.3 [10.213.1.2] false false map[]} {10.213.1.4 [10.213.1.2] false false map[]}]"
+	const want = "[{10.213.1.2 [10.213.1.3 10.213.1.4 10.213.2.2 10.213.3.2] false false false [] map[]} " +
+		"{10.213.1.3 [10.213.1.2] false false false [] map[]} {10.213.1.4 [10.213.1.2] false false false [] map[]}]"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -36,6 +36,38 @@ func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
 	}
 	if len(m.Workloads()) != len(m.Services) {
 		t.Error("allowFrom applies to a job outside an isolated group")
+	}
+}
+
+func TestInternalNetworksConnectOnlyTheirMembers(t *testing.T) {
+	member := func(id, address string, networks ...string) *netmap.Service {
+		s := service(id, "10.214.0.1", backend(address, netmap.Ready))
+		s.Compose = &netmap.Compose{Group: path.Dir(id), Networks: networks, StaysInNetworks: true}
+		return s
+	}
+	db := member("/shop/db", "10.213.1.2", "back")
+	db.AllowFrom, db.Compose.Internal, db.Compose.MembersOnly = []string{"/shop"}, true, true
+	m := newMap(db, member("/shop/web", "10.213.2.3", "front", "back"), member("/shop/exporter", "10.213.2.1"),
+		member("/blog/web", "10.213.2.5", "front"), member("/team/forged", "10.213.2.6", "back"),
+		service("/shop/plain", "10.214.0.2", backend("10.213.2.7", netmap.Ready)))
+	m.JobTasks = map[string]*netmap.JobTask{
+		"backup": {Backend: backend("10.213.3.2", netmap.Ready), Path: "/shop/backup", Allowed: true, Compose: db.Compose},
+	}
+	starting := LocalTask{Backend: "new", Path: "/shop/migrate", Job: true, Address: ip("10.213.1.3"), Compose: db.Compose}
+
+	spec := Convert(m, Conditions{Tasks: []LocalTask{starting}})
+	if len(spec.Restrictions) != 2 {
+		t.Fatalf("got %v, want restrictions for the database and the starting job", spec.Restrictions)
+	}
+	for _, r := range spec.Restrictions {
+		if got, want := fmt.Sprint(r.Sources), "[10.213.1.2 10.213.1.3 10.213.2.3 10.213.3.2 192.168.1.2]"; got != want {
+			t.Errorf("%v admits %s, want %s", r.Address, got, want)
+		}
+	}
+	own := spec.Separations[0]
+	const want = "[10.213.1.2 10.213.1.3 10.213.2.3 10.213.2.6 10.213.3.2]"
+	if got := fmt.Sprint(own.Neighbors); !own.Enclosed || got != want {
+		t.Errorf("got %+v, want the neighbors %s", own, want)
 	}
 }
 

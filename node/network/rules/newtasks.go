@@ -40,6 +40,9 @@ func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
 			return s
 		}
 	}
+	if networks := pendingNetworks(m, t); networks != nil && networks.MembersOnly {
+		return &netmap.Service{ID: t.Path, AllowFrom: []string{networks.Group}, Compose: networks}
+	}
 	if t.Restricted {
 		return &netmap.Service{ID: t.Path, AllowFrom: []string{t.Path}}
 	}

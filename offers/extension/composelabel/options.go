@@ -28,6 +28,7 @@ const (
 	Internal  = "muster.compose.internal"  // "true" if all of those networks are internal
 	DNS       = "muster.compose.dns"       // comma-separated addresses of name servers
 	Addresses = "muster.compose.addresses" // comma-separated NETWORK=IP
+	Reach     = "muster.compose.reach"     // see WholeCluster
 
 	EndpointMode  = "muster.compose.endpoint-mode"  // "vip" if the service's names resolve to its virtual IP
 	ContainerName = "muster.compose.container-name" // for reverse lookups
@@ -36,6 +37,10 @@ const (
 // CurrentEdition is the value of the label Edition. Without it, a node of 0.7.0 gives a container an init process,
 // lower limits and a new address at each start.
 const CurrentEdition = "2"
+
+// WholeCluster is the value of the label Reach with which containers resolve the short names of services outside all
+// groups, and connect to other projects from internal networks.
+const WholeCluster = "cluster"
 
 // Options are the ways in which a service behaves like a Docker container. The zero value is an ordinary service.
 type Options struct {

@@ -49,10 +49,19 @@ func (h *handler) answerProjectName(q *dns.Msg, x *mapIndex, c *Container) *dns.
 		if !ok {
 			return failure(q, dns.RcodeServerFailure)
 		}
+		if name != inGroup && c.Compose.StaysInNetworks && fetched.isTopLevelService(short) {
+			break // the project's own service of that name may be in an inactive profile
+		}
 		h.keepName(fetched, name)
 		addresses = fetched.addresses(name)
 	}
 	return h.containerEntry(x, c, addresses).Answer(q, projectZone)
+}
+
+// isTopLevelService reports whether a short name belongs to a service outside all groups.
+func (x *mapIndex) isTopLevelService(short string) bool {
+	name := netmap.ServiceName("/" + short)
+	return !strings.Contains(short, ".") && (x.Services[name] != nil || x.aliases()[name] != nil)
 }
 
 // awaitContainers is like resolveCompose, but lets a new container wait for a service that starts at the same time.

@@ -53,6 +53,17 @@ func TestProjectNamesResolveToContainers(t *testing.T) {
 	})
 }
 
+func TestShortNamesStayInTheProjectsNetworks(t *testing.T) {
+	h, m := directProjects(t, time.Time{})
+	m.Services["web.shop.muster"].Compose.StaysInNetworks = true
+	expectAnswers(t, h, composeClient, map[string]string{
+		"A idle.compose.internal":    "NXDOMAIN",
+		"A idle.muster":              "10.214.0.3",
+		"A db.blog.compose.internal": "10.214.1.6",
+		"A app.compose.internal":     "10.214.1.5",
+	})
+}
+
 func TestOnlyNewContainerWaitsForItsPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, before := directProjects(t, time.Now())

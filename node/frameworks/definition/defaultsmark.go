@@ -1,8 +1,8 @@
-package services
+package definition
 
-// defaultsMark is a part of every stored entry that has definitions. It tells package migrate that 0.7.0 has not written
+// DefaultsMark is a part of the stored entries that have definitions. It tells package migrate that 0.7.0 has not written
 // them, in whose definitions some absent fields mean more access.
-type defaultsMark struct {
+type DefaultsMark struct {
 	SafeDefaults alwaysTrue `json:"safeDefaults" since:"8,optional"`
 }
 
