@@ -84,10 +84,11 @@ type JoinToken struct {
 	Token string  `json:"token"`
 }
 
-// NewJoinToken runs `muster token create` with the given flags.
+// NewJoinToken runs `muster token create` with the given flags. Unless they name a role, the token admits any.
 func (d *Node) NewJoinToken(args ...string) (t JoinToken) {
 	d.T.Helper()
-	ParseJSON(d.T, d.CLI(append([]string{"token", "create", "--api", d.API(), "-o", "json"}, args...)...), &t)
+	create := []string{"token", "create", "--role", "any", "--api", d.API(), "-o", "json"}
+	ParseJSON(d.T, d.CLI(append(create, args...)...), &t)
 	return t
 }
 

@@ -99,7 +99,7 @@ func (m *Machine) CreateJoinToken(ctx context.Context) (token string, err error)
 	var out []byte
 	timeout := Await(ctx, "a join token", func() bool {
 		if err = m.GetJSON(ctx, "/version", new(any)); err == nil { // cheaper than a failing command
-			out, err = m.Run(ctx, "token", "create", "--api", m.API())
+			out, err = m.Run(ctx, "token", "create", "--role", "any", "--api", m.API())
 		}
 		return err == nil
 	})

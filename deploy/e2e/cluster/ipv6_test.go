@@ -61,7 +61,7 @@ func TestClusterOverIPv6(t *testing.T) {
 		}
 	}
 	made := struct{ Token string }{}
-	e2e.ParseJSON(t, all[1].CLI(append([]string{"token", "create", "-o", "json"}, api...)...), &made)
+	e2e.ParseJSON(t, all[1].CLI(append([]string{"token", "create", "--role", "any", "-o", "json"}, api...)...), &made)
 	joiner := e2e.NewUnpluggedMachine(t, dir, "six4", "")
 	joiner.Plug("eth0", "fd00:5055::4/64", "", nil, "wan")
 	joiner.AsRoot("join", made.Token, "--no-mdns")

@@ -91,7 +91,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 		t.Errorf("unexpected output of a new task: %s", got)
 	}
 	var token struct{ Token string }
-	e2e.ParseJSON(t, essen.CLI("token", "create", "-o", "json"), &token)
+	e2e.ParseJSON(t, essen.CLI("token", "create", "--role", "any", "-o", "json"), &token)
 	neuss := e2e.NewMachine(t, filepath.Dir(koeln.Node.Dir), "neuss", "198.18.0.5")
 	// While the cluster is alive, a new machine must join it instead of restoring a second cluster.
 	if _, err := neuss.TryAsRoot(restore...); err == nil || !strings.Contains(err.Error(), "muster join") {

@@ -163,7 +163,7 @@ func TestRejoinStopsTheFormerIngress_Long(t *testing.T) {
 	all[1].StopDaemon()
 	all[0].CLI("node", "rm", "--force", all[1].Name)
 	var created struct{ Token string }
-	e2e.ParseJSON(t, all[0].CLI("token", "create", "-o", "json"), &created)
+	e2e.ParseJSON(t, all[0].CLI("token", "create", "--role", "any", "-o", "json"), &created)
 	all[1].AsRoot("join", created.Token)
 	if got := e2e.BodyOrError(e2e.IngressClient(t, all[1], nil).Get("http://shop.test:7000")); !strings.Contains(got, "refused") {
 		t.Errorf("the former route responds with %q, want a refused connection", got)

@@ -167,7 +167,7 @@ func (w *World) members(ctx context.Context) (peers []string, err error) {
 }
 
 func (w *World) join(ctx context.Context, i int) error {
-	out, err := w.Machines[0].Run(ctx, "token", "create", "-o", "json")
+	out, err := w.Machines[0].Run(ctx, "token", "create", "--role", "any", "-o", "json")
 	if err != nil {
 		return err
 	}
