@@ -45,7 +45,7 @@ type RotateRequest struct {
 
 // TokenRequest is the request body of POST /muster/v1/tokens.
 type TokenRequest struct {
-	Role string  `json:"role"` // any, voter, worker or gateway [any]
+	Role string  `json:"role"` // any, voter, worker or gateway [worker]
 	Uses uint32  `json:"uses"` // 0 means unlimited
 	TTL  float64 `json:"ttl"`  // seconds; 0 means no expiry
 

@@ -30,10 +30,8 @@ func (l *Leader) tokenRoutes() []feature.Route {
 }
 
 func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
-	if o.RemoveAfter != 0 {
-		o.Role = cmp.Or(o.Role, registry.RoleWorker)
-	}
-	feature.ReportChanged(r.Context(), "role="+cmp.Or(o.Role, registry.RoleAny))
+	o.Role = cmp.Or(o.Role, registry.RoleWorker)
+	feature.ReportChanged(r.Context(), "role="+o.Role)
 	if err := checkTokenForwarder(r, o.Role); err != nil {
 		return nil, err
 	}
@@ -118,15 +116,12 @@ func (l *Leader) tokensWithIssuers() ([]TokenView, error) {
 	return list, l.markUnreachable(list)
 }
 
-// NewToken creates a join token without an issuer.
+// NewToken creates a join token without an issuer. The request must name a role.
 func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error) {
 	return l.addToken(ctx, o, l.mesh.TokenWith(identity.NewSecret()))
 }
 
 func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.Token) (TokenView, error) {
-	if o.Role == "" {
-		o.Role = registry.RoleAny
-	}
 	if !registry.ValidRole(o.Role) {
 		return TokenView{}, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", feature.ErrRefused, o.Role)
 	}

@@ -275,7 +275,7 @@ var kinds = map[Kind]struct {
 	SingleVoter: {Info, "cluster", "quorum", "The cluster has only one voter", ""},
 	VotersInOneZone: {Info, "cluster", "quorum", "One zone has most of the voters",
 		"if the other sites must be managed without it, run nodes that may vote at three sites, each with its own " +
-			"zone setting; add them with `muster token create`, and muster spreads the voters"},
+			"zone setting; add them with `muster token create --role any`, and muster spreads the voters"},
 	SinglePointOfFailure: {Info, "node", ToleranceCheck, "Node $ is a single point of failure", ""},
 	ReplicasColocated:    {Info, "service", "services", "Replicas of $ share a node", ""},
 	NoRelay:              {Info, "cluster", ToleranceCheck, "The voters have no relay", ""},

@@ -243,10 +243,7 @@ func (f *findings) addCriticalSite(s *Snapshot, site string, loss tolerance.Loss
 	}
 	p := f.add(SinglePointOfFailure, name, cause)
 	p.Subject.Type, p.Summary = "site", "The cluster depends on "+p.Subject.Name
-	p.Remedy = "at another site, " + addRelay
-	if !loss.Relay {
-		p.Remedy = "at another site, " + s.AddAPI(site)
-	}
+	p.Remedy = "at another site, " + s.addFallback(loss, site)
 }
 
 func (f *findings) checkDNSName(s *Snapshot) {

@@ -19,10 +19,7 @@ func (n Node) MayVote() bool { return n.inQuorum() || n.Role == "member" }
 
 // remedyFor returns the remedy for a machine whose failure would cause the loss of the relay or of the API.
 func (c *Cluster) remedyFor(loss tolerance.Loss) string {
-	remedy := c.AddAPI("")
-	if loss.Relay { // no other member can be dialed, so none would help
-		remedy = addRelay
-	}
+	remedy := c.addFallback(loss, "")
 
 	// The machines may exist already, with a public address that they do not know.
 	undialable := c.undialable()
@@ -31,6 +28,18 @@ func (c *Cluster) remedyFor(loss tolerance.Loss) string {
 		remedy += "; or make " + JoinNames(hidden, 3) + " reachable from other sites: " + checkAddress
 	}
 	return remedy
+}
+
+// addFallback returns the commands that prevent the loss of the relay or of the API. The node that they add or change
+// is not at the given site, if any.
+func (c *Cluster) addFallback(loss tolerance.Loss, exceptSite string) string {
+	switch {
+	case !loss.Relay:
+		return c.AddAPI(exceptSite)
+	case loss.API: // no other member can be dialed, and a worker would serve no clients
+		return "add a machine that all nodes can reach, with `muster token create --role any`"
+	}
+	return addRelay
 }
 
 // candidates returns the names of the selected nodes that run outside a site, and that everyone can dial. A node behind
@@ -49,9 +58,9 @@ func (c *Cluster) candidates(exceptSite string, selects func(Node) bool) []strin
 
 // addVoters returns the commands that give the cluster more nodes that may vote.
 func (c *Cluster) addVoters(count int, exceptSite string) string {
-	join := "add a machine with `muster token create`"
+	join := "add a machine with `muster token create --role any`"
 	if count > 1 {
-		join = Remedyf("add %d machines with `muster token create --uses %[1]d`", count)
+		join = Remedyf("add %d machines with `muster token create --role any --uses %[1]d`", count)
 	}
 	// A promoted node gets all keys, and other pools hold machines that are trusted less, such as those in shops.
 	workers := c.candidates(exceptSite, func(n Node) bool {

@@ -41,6 +41,8 @@ var remedyTests = []string{
 		{'peer': 'v', 'role': 'voter'}]`,
 	`'security': {'notSecured': true}, 'nodes': [{'peer': 'a', 'role': 'leader', 'servesClients': true},
 		{'peer': 'b', 'role': 'voter'}, {'peer': 'v', 'role': 'voter'}]`,
+	`'nodes': [{'peer': 'a', 'role': 'leader', 'servesClients': true},
+		{'peer': 'b', 'role': 'voter', 'relayed': true}, {'peer': 'v', 'role': 'voter', 'relayed': true}]`,
 	`'leaderless': true, 'nodes': [{'name': 'a', 'logLost': true}], 'unchecked': {'services': '` + LoginRequired + `'}`,
 }
 

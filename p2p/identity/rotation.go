@@ -33,7 +33,7 @@ var (
 	// ErrNotStored means that a rotation step was not applied because it could not be written to disk.
 	ErrNotStored = errors.New("failed to store the CA update")
 	// ErrRetired means that a certificate was signed by a CA that is no longer trusted.
-	ErrRetired = fmt.Errorf("%w: it was issued by a CA that this cluster has retired; rejoin with a new token (muster token create, muster join)", ErrNotMember)
+	ErrRetired = fmt.Errorf("%w: it was issued by a CA that this cluster has retired; rejoin with a new token for its role (muster token create --role ROLE, muster join)", ErrNotMember)
 )
 
 // handover is the document that introduces a new CA. It is signed by the previous CA.

@@ -120,7 +120,8 @@ func printAuthority(out *output.Printer, v apitypes.CAView) {
 	}
 	if len(away) > 0 {
 		out.Line("Unresponsive members: %s. If they do not reconnect before the old key expires, "+
-			"they must join again with `muster token create` and `muster join`.", strings.Join(away, ", "))
+			"they must join again with `muster token create` and `muster join`. Those that may vote need --role any.",
+			strings.Join(away, ", "))
 	}
 }
 

@@ -42,9 +42,6 @@ func tokenCreateCommand() *cobra.Command {
 		switch {
 		case temporary && removeAfter > 0:
 			order.RemoveAfter = removeAfter.Seconds()
-			if !c.Flags().Changed("role") {
-				order.Role = "worker"
-			}
 		case c.Flags().Changed("remove-after"):
 			return errors.New("--remove-after needs --temporary and a positive duration")
 		}
@@ -58,6 +55,8 @@ func tokenCreateCommand() *cobra.Command {
 			out.Line("Token %s, for nodes that may %s; usable %s.", t.ID, roleWords[t.Role], tokenBounds(t))
 			if temporary {
 				out.Line("They get no volumes, and are removed %v after they disappear.", removeAfter)
+			} else if !c.Flags().Changed("role") {
+				out.Line("For nodes that may also vote, create a token with --role any.")
 			}
 			if t.Pool != "" {
 				out.Line("They join the pool %s, and run only work that names it.", t.Pool)
@@ -65,14 +64,19 @@ func tokenCreateCommand() *cobra.Command {
 		})
 	})
 	c.Example = `  muster token create
-  muster token create --role worker --pool shops --uses 10 --ttl 24h`
+  muster token create --pool shops --uses 10 --ttl 24h
+  muster token create --role any --uses 2`
 	c.Long = `Creates a token that lets nodes join the cluster. The token is shown only once; the cluster stores
 only its hash.
+
+The nodes join as workers. To add nodes that may vote, pass --role any or --role voter. Such a node may
+receive all of the cluster's keys and secrets.
 
 Anyone who has the token can join, so keep --ttl and --uses small.`
 	c.Flags().Var((*setting.DurationFlag)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
 	c.Flags().Uint32Var(&uses, "uses", 1, "number of nodes that can join with the token; 0 means unlimited")
-	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
+	c.Flags().StringVar(&role, "role", "worker",
+		"role of the joining nodes: worker (runs tasks), voter (may vote), any (both) or gateway (neither)")
 	cli.AddSingleFlag(c, &nodePool, "pool", "node pool of the joining nodes (default: the pool default)")
 	c.Flags().StringToStringVar(&labels, "label", nil, "trusted label of the joining nodes, as `KEY=VALUE` (repeatable)")
 	c.Flags().BoolVar(&temporary, "temporary", false, "the nodes are workers without volumes, and are removed after they disappear")

@@ -139,7 +139,7 @@ func (v *createdCluster) print(c *cobra.Command, out *output.Printer, cfg config
 	}
 	login, notes := loginCommandLine(cfg, v.Fingerprint)
 	out.Line("Add a worker:         %s%s", join, v.Token)
-	out.Line("Add a voter:          %s token create", sudoMuster())
+	out.Line("Add a voter:          %s token create --role any", sudoMuster())
 	out.Line("Log in:               %s", login)
 	out.Line("%-21s %s", "Token of "+v.Admin+":", v.AdminToken)
 	out.Line("")
@@ -150,7 +150,7 @@ func (v *createdCluster) print(c *cobra.Command, out *output.Printer, cfg config
 	out.Line("Three voters survive the loss of one. Each receives all of the cluster's keys and secrets.")
 	out.Line("The join token admits %d workers within %.0f hours. They may run any service, and then get its secrets.",
 		membership.FirstTokenUses, membership.FirstTokenTTL.Hours())
-	out.Line("To keep machines apart, run:  %s token create --role worker --pool shops", sudoMuster())
+	out.Line("To keep machines apart, run:  %s token create --pool shops", sudoMuster())
 }
 
 // loginCommandLine returns a command that logs in at the node, and notes on the machines from which it works.

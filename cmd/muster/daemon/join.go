@@ -112,7 +112,8 @@ func joinOrRefresh(c *cobra.Command, cfg *config.Config, token string, switching
 		joined, err = joinWithNewIdentity(c, cfg, token, saved)
 	}
 	if errors.Is(err, identity.ErrTokenRefused) {
-		return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member", err)
+		return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member, "+
+			"with --role any if this node is to vote", err)
 	}
 	if err != nil {
 		return err

@@ -259,7 +259,7 @@ func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Rest
 	}
 	if restored.New != "" {
 		out.Line("This machine is now a member of the cluster, as %s. It will look for remaining members at their last known addresses.", restored.New)
-		out.Line("To add nodes once it is running:  muster token create")
+		out.Line("To add voters once it is running:  muster token create --role any --uses 2")
 	} else {
 		out.Line("Members that were removed after the snapshot and stay removed: %s.", orNone(restored.Excluded))
 	}

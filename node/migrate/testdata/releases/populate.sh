@@ -99,7 +99,7 @@ enroll() {
 		retry muster join --region north --zone a "$(cat voter-token)"
 	fi
 	if [ "$HOSTNAME" = voter1 ] && [ "$VOTERS" -gt 1 ]; then # the daemon starts after this phase
-		(retry muster token list && muster token create --uses 2 | sed -n 1p >voter-token) &
+		(retry muster token list && muster token create --role any --uses 2 | sed -n 1p >voter-token) &
 	fi
 }
 
@@ -142,7 +142,7 @@ rotate_ca() {
 
 configure_nodes() {
 	muster token create --role worker --uses 3 --ttl 0 >/dev/null
-	muster token rm "$(muster token create -o json | jq -r .id)"
+	muster token rm "$(muster token create --role any -o json | jq -r .id)"
 	# The window is in the year 2200.
 	api /maintenance/schedule -d '{"windows": [{
 		"machine_ids": [{"hostname": "due.example"}, {"hostname": "down.example"}],
