@@ -82,6 +82,12 @@ func (m *Machine) Init(ctx context.Context, secured bool, flags ...string) (c Cr
 	args := append([]string{"init", "-o", "json"}, flags...)
 	if secured {
 		args = append(args, "--admin", "admin")
+	} else {
+		insecure, err := InsecureInitFlags(ctx, m.Muster)
+		if err != nil {
+			return c, err
+		}
+		args = append(args, insecure...)
 	}
 	out, err := m.Run(ctx, args...)
 	if err != nil {
@@ -92,6 +98,15 @@ func (m *Machine) Init(ctx context.Context, secured bool, flags ...string) (c Cr
 	}
 	m.Token = c.AdminToken
 	return c, nil
+}
+
+// InsecureInitFlags returns the flags with which a binary creates a cluster that is not secured. 0.7.0 needs none.
+func InsecureInitFlags(ctx context.Context, muster string) ([]string, error) {
+	help, err := Run(ctx, muster, "init", "--help")
+	if err != nil || !bytes.Contains(help, []byte("--insecure ")) {
+		return nil, err
+	}
+	return []string{"--insecure"}, nil
 }
 
 // CreateJoinToken waits until the machine's daemon has a leader, and creates a token that admits nodes of any role.
