@@ -68,5 +68,5 @@ if [ -d /var/lib/muster ]; then
 else
 	muster=muster
 	[ "$prefix" = /usr ] || muster=$prefix/bin/muster # on RHEL, sudo does not search /usr/local/bin
-	echo "create a cluster with \`$muster init --admin NAME --start\`, or join one with \`$muster join --start TOKEN\`"
+	echo "create a cluster with \`$muster init --start\`, or join one with \`$muster join --start TOKEN\`"
 fi

@@ -98,7 +98,7 @@ settings=$DPKG_ROOT/etc/muster/muster.yaml
 systemctl daemon-reload
 ! systemctl -q is-active systemd-networkd || networkctl reload || echo "muster: failed to reload systemd-networkd" >&2
 deb-systemd-invoke try-restart muster.service # unless the administrator's policy-rc.d forbids it
-[ -d /var/lib/muster ] || echo "create a cluster with \`muster init --admin NAME --start\`, or join one with \`muster join --start TOKEN\`"
+[ -d /var/lib/muster ] || echo "create a cluster with \`muster init --start\`, or join one with \`muster join --start TOKEN\`"
 POSTINST
 cat >"$root/DEBIAN/prerm" <<'PRERM'
 #!/bin/sh

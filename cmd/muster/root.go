@@ -68,7 +68,7 @@ runs the same daemon, and the nodes elect a leader among themselves. Frameworks 
 HTTP API of any node.
 
 Try it on this machine:   muster dev --nodes 3
-Create a cluster:         muster init --admin NAME --start
+Create a cluster:         muster init --start
 Add a node:               muster join --start TOKEN
 Run a command:            muster run --follow -- echo hello
 See what is wrong:        muster status

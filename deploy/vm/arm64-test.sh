@@ -43,7 +43,7 @@ start_leader() {
 	ip route add default dev eth0
 	echo "allow_unconfined_seccomp: true" >muster.yaml
 	touch worker.log
-	muster init --config muster.yaml >/dev/null
+	muster init --insecure --config muster.yaml >/dev/null
 	muster daemon --config muster.yaml >leader.log 2>&1 &
 	await "a token" muster token create --role worker
 	grep -om 1 'muster2-[^ ]*' last >root/token

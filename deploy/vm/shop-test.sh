@@ -86,7 +86,7 @@ push_image() {
 }
 
 install() {
-	on cloud muster init >/dev/null || fail "failed to create the cluster"
+	on cloud muster init --insecure >/dev/null || fail "failed to create the cluster"
 	start_daemon cloud
 	await "the cloud" registered 1
 	await "a token" on cloud muster token create --role worker --uses 2

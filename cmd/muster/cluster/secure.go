@@ -17,7 +17,7 @@ type secureFlags struct{ apitypes.SecureRequest }
 func secureCommand() *cobra.Command {
 	var f secureFlags
 	c := cli.Command("secure", "Require credentials and TLS, and confine workers", cobra.NoArgs, f.run)
-	c.Long = `Secures an existing cluster, as "muster init --admin" does for a new one. This cannot be undone.
+	c.Long = `Secures an existing cluster, as "muster init" does for a new one. This cannot be undone.
 Running tasks are not affected. Send the command to a node that may vote.
 
 Without --yes, the command only lists what would stop working, and the nodes that are a risk.`

@@ -34,13 +34,17 @@ type createdCluster struct {
 
 func initCommand() *cobra.Command {
 	var created createdCluster
-	var start bool
+	var start, insecure bool
 	c := &cobra.Command{
 		Use: "init", Short: "Create a cluster with this node as its first member", Args: cobra.NoArgs,
 		Long: `Creates a cluster with this node as its first member, and prints a join token.
 
-With --admin the cluster is secured: clients need a user's token, other machines must use TLS, and a
-worker has access only to its own tasks. The join token then admits only workers, and expires.
+The cluster is secured: clients need a user's token, other machines must use TLS, and a worker has access
+only to its own tasks. The command creates the first admin, and prints that user's token. Root on this
+machine needs no login. The join token admits only workers, and expires.
+
+With --insecure the cluster has no users. Every local user of a node can then become root on every node,
+and the join token admits any number of voters and never expires.
 
 In a secured cluster, every node that may vote serves clients on port 5050 of all its interfaces, unless
 the setting api has another address. Without systemd, omit --start and run "muster daemon".
@@ -49,13 +53,14 @@ the setting api has another address. Without systemd, omit --start and run "must
 voters. The cluster stores it in the profile cluster-name: see "muster node settings list".
 
 ` + savedSettingsHelp,
-		Example: `  muster init --admin alice --start
+		Example: `  muster init --start
   muster init --admin alice --start --cluster production --advertise-ip 203.0.113.10
   muster init --admin alice --start --advertise-name muster.example.org`,
-		RunE: func(c *cobra.Command, _ []string) error { return suggestSudo(created.run(c, start)) },
+		RunE: func(c *cobra.Command, _ []string) error { return suggestSudo(created.run(c, start, insecure)) },
 	}
 	c.Flags().StringVar(&created.Cluster, "cluster", "muster", "display name of the cluster")
-	c.Flags().StringVar(&created.Admin, "admin", "", "secure the cluster, and create an admin with this name")
+	c.Flags().StringVar(&created.Admin, "admin", "admin", "name of the first admin")
+	c.Flags().BoolVar(&insecure, "insecure", false, "create a cluster without users, which trusts every node and local user")
 	addStartFlag(c, &start)
 	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_name", "advertise_port",
 		"region", "api")
@@ -63,7 +68,10 @@ voters. The cluster stores it in the profile cluster-name: see "muster node sett
 	return c
 }
 
-func (v *createdCluster) run(c *cobra.Command, start bool) error {
+func (v *createdCluster) run(c *cobra.Command, start, insecure bool) error {
+	if insecure && c.Flags().Changed("admin") {
+		return errors.New("--insecure creates no user: omit either it or --admin")
+	}
 	reader, err := settings.NewReader(c)
 	if err != nil {
 		return err
@@ -81,7 +89,7 @@ func (v *createdCluster) run(c *cobra.Command, start bool) error {
 			return err
 		}
 	}
-	err = v.create(cfg, c.Flags().Changed("admin"))
+	err = v.create(cfg, insecure)
 	if errors.Is(err, identity.ErrHasIdentity) {
 		return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, startCommandLine(c, start))
 	}
@@ -103,9 +111,10 @@ func (v *createdCluster) run(c *cobra.Command, start bool) error {
 	return startService(c, cfg)
 }
 
-func (v *createdCluster) create(cfg config.Config, secured bool) error {
+func (v *createdCluster) create(cfg config.Config, insecure bool) error {
 	v.Dir = cfg.Dir
-	if !secured {
+	if insecure {
+		v.Admin = ""
 		token, err := node.Init(cfg, v.Cluster)
 		v.ClusterID, v.Token = token.Cluster(), token.String()
 		return err

@@ -1,11 +1,14 @@
 package daemon
 
 import (
+	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"muster/node"
 	"muster/node/config"
 )
 
@@ -87,6 +90,34 @@ func TestInitWithoutStartPrintsCommandsForSudo(t *testing.T) {
 	for _, want := range []string{"sudo muster daemon --dir=", "sudo muster join muster2-", "  muster login "} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in:\n%s", want, out)
+		}
+	}
+}
+
+func TestInitSecuresTheClusterUnlessRefused(t *testing.T) {
+	for flags, want := range map[string]string{
+		"":                         "secured, admin",
+		"--admin alice":            "secured, alice",
+		"--insecure":               "not secured, ",
+		"--insecure --admin alice": "no cluster",
+		"--admin=":                 "no cluster",
+	} {
+		dir, out, c := t.TempDir(), &bytes.Buffer{}, initCommand()
+		c.SilenceErrors, c.SilenceUsage = true, true
+		c.SetOut(out)
+		c.SetArgs(append(strings.Fields(flags), "--dir", dir, "-o", "json"))
+		initErr := c.ExecuteContext(t.Context())
+
+		got := "no cluster"
+		if member, err := node.Membership(config.Config{Dir: dir}); err == nil {
+			var created createdCluster
+			if err := json.Unmarshal(out.Bytes(), &created); err != nil {
+				t.Fatal(err)
+			}
+			got = map[bool]string{true: "secured, ", false: "not secured, "}[member.Secured] + created.Admin
+		}
+		if got != want || (initErr != nil) != (want == "no cluster") {
+			t.Errorf("%q: got %q and the error %v, want %q", flags, got, initErr, want)
 		}
 	}
 }

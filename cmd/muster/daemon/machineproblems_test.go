@@ -36,7 +36,7 @@ func TestInitEndsWithRemedyForFirewall(t *testing.T) {
 			"warning: ufw drops", "\n  sudo ufw allow 6000\n", "\n  sudo ufw allow 5050/tcp\n",
 			"\n  sudo ufw route allow in on muster+\n", "port 53,31000:32000 proto tcp\n", "`sudo ufw allow PORT/tcp`",
 		}},
-		{name: "ufw in an unsecured cluster", rules: ufw, args: "--api 0.0.0.0:5050", never: "5050", once: []string{"allow 5055\n"}},
+		{name: "ufw in an unsecured cluster", rules: ufw, args: "--insecure --api 0.0.0.0:5050", never: "5050", once: []string{"allow 5055\n"}},
 		{name: "firewalld", rules: firewalld, args: "--admin alice", never: "iptables", once: []string{
 			"--new-zone=muster\n", "--add-port=5050/tcp\n  sudo firewall-cmd --reload\n",
 		}},

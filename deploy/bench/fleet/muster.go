@@ -39,7 +39,12 @@ func (m *muster) join(ctx context.Context, r *Result) error {
 	s := m.scenario
 	first := s.nodes[0]
 	m.candidates = []*node{first}
-	out, err := first.run(ctx, s.Binary, "init", "--dir", first.dir, "--name", first.name, "-o", "json")
+	insecure, err := testbed.InsecureInitFlags(ctx, s.Binary)
+	if err != nil {
+		return err
+	}
+	args := append([]string{"init", "--dir", first.dir, "--name", first.name, "-o", "json"}, insecure...)
+	out, err := first.run(ctx, s.Binary, args...)
 	if err != nil {
 		return err
 	}
