@@ -26,7 +26,7 @@ func TestDiagnosisThroughARelay(t *testing.T) {
 	f := &fleet{t: t, dir: t.TempDir()}
 	e2e.NoError(t, hosts.Bridge("wan", e2e.InternetGateway+"/24"))
 	hq := f.powerOn("hq", "198.18.0.1", e2e.InternetGateway, nil)
-	hq.AsRoot("init")
+	hq.AsRoot("init", "--insecure")
 	hq.Start("--voters", "1")
 	hq.AwaitOutput("node resources", e2e.AnyExit, "hq")
 	token := regexp.MustCompile(`muster_\S+`).Find(hq.AsRoot("user", "add", "ada", "--role", "admin"))
