@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"muster/consensus"
+	"muster/isolate/network/ports"
 	"muster/node/api"
 	"muster/node/api/agentapi"
 	"muster/node/feature"
@@ -20,6 +22,10 @@ import (
 // Run runs the node until ctx is canceled or one of its components fails. After rewind.ErrRewound, the caller must
 // recover the cluster from this node and create a new Node.
 func (n *Node) Run(ctx context.Context) error {
+	uids, err := n.cfg.AllowedUIDs()
+	if err != nil {
+		return err
+	}
 	apiListener, err := net.Listen("tcp", n.cfg.API)
 	if err != nil {
 		return fmt.Errorf("the cluster's API: %w", err)
@@ -79,14 +85,13 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	g.Go(func() error { return n.services.Serve(ctx, n.gateway) })
 	g.Go(func() error { return n.tls.Run(ctx) })
-	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(ctx, apiListener), n.tls.RequireTLS(masterHandler, n.caller), files*5/8,
-			n.caller, n.log)
-	})
-	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(ctx, agentListener), n.tls.RequireTLS(agentHandler, n.caller), files/8,
-			n.caller, n.log)
-	})
+	localUsers := api.LocalUsers{UIDs: uids, UserOf: ports.User, Caller: n.caller}
+	serveClients := func(l net.Listener, h http.Handler, maxConns int) error {
+		h = localUsers.Require(n.tls.RequireTLS(h, n.caller))
+		return api.Serve(ctx, n.tls.Listener(ctx, l), h, maxConns, n.caller, n.log)
+	}
+	g.Go(func() error { return serveClients(apiListener, masterHandler, files*5/8) })
+	g.Go(func() error { return serveClients(agentListener, agentHandler, files/8) })
 	err = g.Wait()
 	n.announcing.Wait()
 	stopMesh()

@@ -91,7 +91,7 @@ func (c Config) WithDefaults() (Config, error) {
 		c.checkResources(), c.checkAttributes(), c.checkLocks(), c.checkAddresses(), c.checkTLS(), c.checkIngress(),
 		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.FetcherConfig()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.SandboxGC()),
 		errorOf(c.OversubscriptionConfig()), errorOf(c.MasterConfig()), errorOf(c.RolesWithPrivilege()),
-		errorOf(c.RequestableDevices()), errorOf(c.TrustedReleaseKeys()),
+		errorOf(c.RequestableDevices()), errorOf(c.TrustedReleaseKeys()), errorOf(c.AllowedUIDs()),
 	)
 }
 

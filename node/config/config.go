@@ -59,6 +59,7 @@ type Config struct {
 	Announce          string   `key:"announce" unset:"disabled" example:"zk://zk1:2181,zk2:2181/mesos" help:"ZooKeeper URL at which the leader publishes its address for Mesos clients, such as {}"`
 	Secrets           string   `key:"secrets" kind:"file" unset:"until the cluster has users, any local process except tasks may call the API" help:"file of API credentials: one principal and secret per line, or Mesos JSON"`
 	RequireAuth       bool     `key:"require_auth" help:"require API credentials even while the cluster has no users; always on if an API listens on an address other than loopback"`
+	APIUIDs           string   `key:"api_uids" list:"," unset:"no limit" example:"1000,1001" help:"IDs of the local users that both APIs serve in addition to root, such as {}; other users and other machines are rejected; muster dev sets it"`
 	JWTKey            string   `key:"jwt_secret_key" kind:"file" unset:"tokens are not accepted" help:"file with the key that verifies HS256 JWTs, whose sub claim is the principal; requires secrets; must be the same on all nodes"`
 	JWTAudience       string   `key:"jwt_audience" default:"muster" help:"audience that a JWT must list in its aud claim; ignored for tokens that have no aud claim"`
 	ACLs              string   `key:"acls" kind:"json" unset:"all principals may do everything" help:"access control lists, as Mesos JSON or the path of a JSON file; must be the same on all nodes"`

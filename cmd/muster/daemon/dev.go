@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -57,6 +58,8 @@ func devCommand() *cobra.Command {
   muster dev --nodes 5 --dir /var/tmp/muster-dev`,
 		Long: `Starts a development cluster of daemons on 127.0.0.1, 127.0.0.2, … with the default ports. Ctrl-C
 stops the daemons and their tasks.
+
+The cluster needs no login. It serves only root and the user who started it, also through sudo.
 
 With --dir, the cluster's state is kept in that directory and reused on the next run. Otherwise a
 temporary directory is used.
@@ -151,6 +154,7 @@ func newDevNode(dir string, i int, version string) (*devNode, error) {
 	values := map[string]string{
 		"dir": dir, "name": name, "hostname": ip, "listen": ip, "api": ip + ":5050", "agent_api": ip + ":5051",
 		"no_mdns": "true", "local_volumes": "true", "log_file": filepath.Join(dir, "muster.log"),
+		"api_uids": devUIDs(),
 	}
 	cfg := config.Config{Version: version}
 	for _, s := range config.Settings() {
@@ -167,6 +171,15 @@ func newDevNode(dir string, i int, version string) (*devNode, error) {
 	}
 	n := &devNode{cfg: cfg, settings: values, file: filepath.Join(cfg.Dir, "muster.yaml")}
 	return n, n.writeSettings()
+}
+
+// devUIDs returns the IDs of the user who runs this command, and of the one who called sudo.
+func devUIDs() string {
+	uids := strconv.Itoa(os.Geteuid())
+	if caller := os.Getenv("SUDO_UID"); caller != "" {
+		uids += "," + caller
+	}
+	return uids
 }
 
 func (n *devNode) writeSettings() error {

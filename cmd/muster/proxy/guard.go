@@ -46,7 +46,7 @@ func checkClient(r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	switch uid, err := socketOwner(from, r.Context().Value(http.LocalAddrContextKey).(net.Addr)); {
+	switch uid, err := socketOwner(from, r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)); {
 	case err != nil:
 		return fmt.Errorf("cannot identify the client's user: %w", err)
 	case uid != os.Geteuid():

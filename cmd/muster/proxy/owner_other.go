@@ -13,7 +13,7 @@ import (
 
 // socketOwner returns the user who has opened a local TCP connection. lsof prints a line uUID for each process, followed
 // by a line nFROM->TO for each of its sockets.
-func socketOwner(from, to net.Addr) (uid int, err error) {
+func socketOwner(from, to *net.TCPAddr) (uid int, err error) {
 	out, err := exec.Command("lsof", "-nP", "-Fun", "-iTCP@"+from.String()).Output()
 	if err != nil {
 		return 0, fmt.Errorf("lsof: %w", err)

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -71,17 +74,60 @@ func TestDevClusterIsReadyWithThreeVoters(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
+	t.Setenv("SUDO_UID", strconv.Itoa(sudoUID))
 	dev := e2e.StartCLI(t, "dev", "--nodes", "3", "--dir", t.TempDir())
 	e2e.Await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.Stdout.String(), "Ctrl-C") })
 	var members testbed.Members
 	if e2e.ParseJSON(t, e2e.CLI(t, "status", "-o", "json"), &members); len(members.Voters()) != 3 {
 		t.Errorf("muster dev reported ready with voters %v, want 3 voters", members.Voters())
 	}
+	t.Run("only its user is served", checkDevServesOnlyItsUser)
 	if err := dev.Cmd.Process.Signal(unix.SIGINT); err != nil {
 		t.Fatal(err)
 	}
 	if code := dev.Wait(); code != 0 {
 		t.Errorf("exit code %d: %s%s", code, dev.Stdout.String(), dev.Stderr.String())
+	}
+}
+
+// sudoUID is the user who starts a development cluster through sudo.
+const sudoUID = 61234
+
+func checkDevServesOnlyItsUser(t *testing.T) {
+	curl, err := exec.LookPath("curl")
+	e2e.NoError(t, err)
+	runAs := func(uid int, program string, args ...string) string {
+		line := e2e.AsUser(uid, program, args...)
+		out, err := exec.CommandContext(t.Context(), line[0], line[1:]...).CombinedOutput()
+		return fmt.Sprintf("%s(%v)", out, err)
+	}
+
+	const rejection = "serves only root and"
+	task := []string{"run", "--follow", "--user", "root", "--", "id"}
+	if out := runAs(sudoUID, e2e.Binary, task...); !strings.Contains(out, "uid=0(") {
+		t.Errorf("the user who started the cluster got: %s", out)
+	}
+	if out := runAs(e2e.Nobody, e2e.Binary, task...); strings.Contains(out, "uid=0(") || !strings.Contains(out, rejection) {
+		t.Errorf("another user got: %s", out)
+	}
+
+	for _, node := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"} {
+		for _, path := range []string{":5050/state", ":5051/state", ":5051/api/v1/executor"} {
+			for uid, wantRejected := range map[int]bool{sudoUID: false, e2e.Nobody: true} {
+				out := runAs(uid, curl, "-sS", node+path)
+				if strings.Contains(out, rejection) != wantRejected || !strings.HasSuffix(out, "(<nil>)") {
+					t.Errorf("%s as user %d: %.300s", node+path, uid, out)
+				}
+			}
+		}
+	}
+
+	// A task in the host's network gains nothing from running as root, and an executor needs no particular user.
+	for _, user := range []string{"root", "nobody"} {
+		out := e2e.CLI(t, "run", "--follow", "--user", user, "--", curl, "-sS", "127.0.0.2:5050/state")
+		if !strings.Contains(string(out), "Tasks may not call this API") {
+			t.Errorf("a task of %s got: %.300s", user, out)
+		}
 	}
 }
 

@@ -56,6 +56,36 @@ func Owner(client, server netip.AddrPort) (string, error) {
 }
 
 func owner(client, server netip.AddrPort) (string, error) {
+	message, err := findSocket(client, server)
+	if err != nil {
+		return "", err
+	}
+	id, _, err := parseDiagMessage(message)
+	if err != nil {
+		return "", err
+	}
+	return cgroupPath(id)
+}
+
+// User returns the ID of the user who created the TCP socket connected from client to server in this process's network
+// namespace. Unlike Owner, it needs no privileges.
+func User(client, server netip.AddrPort) (uid int, err error) {
+	message, err := findSocket(client, server)
+	if err != nil {
+		return 0, fmt.Errorf("socket from %s to %s: %w", client, server, err)
+	}
+	// The kernel can report root as the user of a socket that its process has closed. Such a socket has no inode.
+	if binary.NativeEndian.Uint32(message[inodeOffset:]) == 0 {
+		return 0, fmt.Errorf("socket from %s to %s: %w", client, server, errNoSocket)
+	}
+	return int(binary.NativeEndian.Uint32(message[uidOffset:])), nil
+}
+
+// Offsets of fields in a struct inet_diag_msg.
+const uidOffset, inodeOffset = 64, 68
+
+// findSocket returns the inet_diag_msg of the TCP socket connected from client to server.
+func findSocket(client, server netip.AddrPort) ([]byte, error) {
 	var body request
 	from, to := client.Addr().Unmap().AsSlice(), server.Addr().Unmap().AsSlice()
 	body[0], body[1] = unix.AF_INET, unix.IPPROTO_TCP
@@ -71,21 +101,21 @@ func owner(client, server netip.AddrPort) (string, error) {
 	r := nl.NewNetlinkRequest(sockDiagByFamily, 0)
 	r.AddData(&body)
 	messages, err := r.Execute(unix.NETLINK_SOCK_DIAG, 0)
-	if errors.Is(err, unix.ENOENT) || err == nil && len(messages) == 0 {
-		return "", errNoSocket
+	if errors.Is(err, unix.ENOENT) || (err == nil && len(messages) == 0) {
+		return nil, errNoSocket
 	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	id, port, err := parseDiagMessage(messages[0])
-	if err != nil {
-		return "", err
+	message := messages[0]
+	if len(message) < responseSize {
+		return nil, errShort
 	}
 	// The requested socket is gone, and the kernel returned a different socket.
-	if port != client.Port() || messages[0][1] == netlink.TCP_LISTEN {
-		return "", errNoSocket
+	if binary.BigEndian.Uint16(message[4:]) != client.Port() || message[1] == netlink.TCP_LISTEN {
+		return nil, errNoSocket
 	}
-	return cgroupPath(id)
+	return message, nil
 }
 
 // fileKernfs is FILEID_KERNFS of Linux's linux/exportfs.h.

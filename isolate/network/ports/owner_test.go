@@ -52,3 +52,27 @@ func TestOwnerOfASocket(t *testing.T) {
 		}
 	}
 }
+
+func TestUserOfASocketIsUnknownOnceItIsClosed(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, server := address(c.LocalAddr()), address(c.RemoteAddr())
+
+	if err := c.(*net.TCPConn).CloseWrite(); err != nil { // as a client that still awaits the response
+		t.Fatal(err)
+	}
+	if uid, err := ports.User(client, server); err != nil || uid != os.Geteuid() {
+		t.Errorf("got %d and %v, want %d", uid, err, os.Geteuid())
+	}
+	c.Close()
+	if uid, err := ports.User(client, server); err == nil {
+		t.Errorf("got the user %d for a closed connection, want an error", uid)
+	}
+}

@@ -15,7 +15,7 @@ var (
 			"locked_settings", "bootstrap", "no_proxy", "roles", "weights", "fair_sharing_excluded_resource_names",
 			"host_path_volumes", "effective_capabilities", "bounding_capabilities", "privileged_roles", "host_devices",
 			"nvidia_gpu_devices", "cpuset_cpus", "cpuset_mems", "insecure_registries", "ingress_trusted_proxies",
-			"release_keys",
+			"release_keys", "api_uids",
 		},
 	}
 	jsonKeys = []string{
