@@ -37,8 +37,8 @@ func TestCommandsWriteToAPipeInsteadOfReplacingIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
-		"task usage export --node n1 --file pipe": history,
-		"cluster snapshot save pipe":              "state",
+		"task usage export --node n1 --file pipe":  history,
+		"cluster snapshot save pipe --unencrypted": "state",
 	} {
 		reader, err := os.OpenFile("pipe", os.O_RDONLY|unix.O_NONBLOCK, 0)
 		if err != nil {
@@ -63,7 +63,7 @@ func TestSnapshotCanBeSavedThroughALinkToStandardOutput(t *testing.T) {
 	if err := os.Symlink(stdout.Name(), "stdout"); err != nil {
 		t.Fatal(err)
 	}
-	stdin, err := os.Open(stdout.Name()) // a file, so that the command asks for no passphrase
+	stdin, err := os.Open(stdout.Name())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,11 +71,27 @@ func TestSnapshotCanBeSavedThroughALinkToStandardOutput(t *testing.T) {
 
 	previous := os.Stdout
 	os.Stdout = stdout
-	err = runWithStreams(t, "cluster snapshot save stdout", stdin, stdout, io.Discard)
+	err = runWithStreams(t, "cluster snapshot save stdout --unencrypted", stdin, stdout, io.Discard)
 	os.Stdout = previous
 
 	got, readErr := os.ReadFile(stdout.Name())
 	if err != nil || readErr != nil || string(got) != "state" {
 		t.Errorf("got %q, with the errors %v and %v", got, err, readErr)
+	}
+}
+
+func TestSnapshotNeedsEitherAKeyOrARefusal(t *testing.T) {
+	serveExports(t)
+	if r := runInScript(t, "cluster snapshot key key"); r.err != nil {
+		t.Fatal(r.err)
+	}
+	for flags, want := range map[string]string{"": "needs a key", " --key key --unencrypted": "cannot be combined"} {
+		r := runInScript(t, "cluster snapshot save file"+flags)
+		if r.err == nil || !strings.Contains(r.err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", flags, r.err, want)
+		}
+		if _, err := os.Stat("file"); err == nil {
+			t.Fatalf("%q: the snapshot was saved", flags)
+		}
 	}
 }

@@ -73,7 +73,7 @@ func snapshotSaveCommand() *cobra.Command {
 			case sealed:
 				out.Line("Saved %d bytes to %s, encrypted. Restoring it requires the secret key.", len(body), args[0])
 			default:
-				out.Line("Saved %d bytes to %s, unencrypted. It contains the key that admits members: keep it secret, or encrypt it with --key.", len(body), args[0])
+				out.Line("Saved %d bytes to %s, unencrypted. It contains the key that admits members: keep it secret.", len(body), args[0])
 			}
 			if saved.Secrets {
 				out.Line("Its secrets, configs and stored passwords can be restored only with their key. Export that once: muster secret key export FILE")
@@ -84,9 +84,12 @@ func snapshotSaveCommand() *cobra.Command {
 
 --key encrypts the snapshot. It takes a public key from "muster cluster snapshot key" or age-keygen, or a
 file that contains a key or has a passphrase as its only line. Without a key, the command prompts
-for a passphrase in a terminal, and otherwise saves the snapshot unencrypted.`
+for a passphrase in a terminal, and otherwise fails.
+
+--unencrypted saves the snapshot without a key. Anyone who reads that file can take over the cluster.`
 	c.Example = `  muster cluster snapshot save backup.snap --key snapshot.key`
 	addKeyFlag(c, "encryption key: a public key, or a file that contains a key or a passphrase")
+	c.Flags().Bool("unencrypted", false, "save the snapshot, with the cluster's keys, in plain text")
 	return c
 }
 
@@ -132,15 +135,33 @@ func checkNotKeyFile(c *cobra.Command, file string) error {
 	return err
 }
 
+var errNoSnapshotKey = errors.New("a snapshot contains the cluster's keys, so it needs a key: create one with " +
+	"`muster cluster snapshot key FILE` and pass --key FILE, or pass --unencrypted")
+
 // sealingKey returns the key to encrypt a snapshot with, and false if it is to be saved unencrypted.
 func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	key, given, err := givenKey(c)
-	if given || err != nil || !cli.IsInteractive(c) {
-		return key, given, err
-	}
-	text, err := promptSecret("Encryption passphrase (if empty, anyone who reads the file can join and lead the cluster): ")
-	if err != nil || text == "" {
+	if err != nil {
 		return key, false, err
+	}
+	unencrypted, err := c.Flags().GetBool("unencrypted")
+	switch {
+	case err != nil:
+		return key, false, err
+	case given && unencrypted:
+		return key, false, errors.New("--unencrypted cannot be combined with --key or $" + keyVariable)
+	case given || unencrypted:
+		return key, given, nil
+	case !cli.IsInteractive(c):
+		return key, false, errNoSnapshotKey
+	}
+
+	text, err := promptSecret("Encryption passphrase: ")
+	if err != nil {
+		return key, false, err
+	}
+	if text == "" {
+		return key, false, errNoSnapshotKey
 	}
 	again, err := promptSecret("Repeat the passphrase: ")
 	if err == nil && again != text {

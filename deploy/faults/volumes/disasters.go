@@ -86,7 +86,7 @@ func (t *trial) prepareLoss(ctx context.Context, i instance) (oracle.Data, error
 func (t *trial) saveSnapshot(ctx context.Context) error {
 	file := t.path(fmt.Sprintf("%d.snapshot", len(t.snapshots)))
 	t.snapshots = append(t.snapshots, file)
-	return t.insist(ctx, "cluster snapshot save %s", file)
+	return t.insist(ctx, "cluster snapshot save %s --unencrypted", file)
 }
 
 // restoreAnySnapshot moves an instance, and then restores any snapshot from before the move.

@@ -529,7 +529,7 @@ save() {
 		! since 5 || muster cluster snapshot schedule s3://backups/cluster --secret s3 --key snapshot.key
 		muster cluster snapshot save snapshot.age --key snapshot.key
 	fi
-	muster cluster snapshot save snapshot
+	muster cluster snapshot save snapshot $(only 8 --unencrypted)
 }
 
 "$1" </dev/null
