@@ -37,7 +37,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	c := e2e.StartCluster(t, 4)
 	leader := c.AwaitLeader()
 	saved := filepath.Join(t.TempDir(), "registry")
-	leader.CLI("cluster", "snapshot", "save", saved, "--api", leader.API())
+	leader.CLI("cluster", "snapshot", "save", "--unencrypted", saved, "--api", leader.API())
 	old := leader.NewJoinToken("--uses", "0", "--ttl", "0")
 	f := e2e.Subscribe(t, leader, client.Protobuf, nil)
 	f.LaunchOne("stays", "sleep 1000")

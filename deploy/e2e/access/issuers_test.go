@@ -62,7 +62,7 @@ func TestSnapshotHoldsNoPlantedValue(t *testing.T) {
 	d.AsAdmin("secret", "key", "rotate")
 	d.AwaitText("status 3", "task", "failures")
 
-	d.AsAdmin("cluster", "snapshot", "save", filepath.Join(dir, "snapshot"))
+	d.AsAdmin("cluster", "snapshot", "save", "--unencrypted", filepath.Join(dir, "snapshot"))
 	saved, err := os.ReadFile(filepath.Join(dir, "snapshot"))
 	e2e.NoError(t, err)
 	output := base64.StdEncoding.EncodeToString([]byte("planted-outp"))

@@ -220,7 +220,7 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 	}
 
 	snapshot := filepath.Join(t.TempDir(), "backup")
-	s.must("muster secret key export", "cluster", "snapshot", "save", snapshot)
+	s.must("muster secret key export", "cluster", "snapshot", "save", "--unencrypted", snapshot)
 	s.must("/shop/web, job shop.report", "secret", "list")
 	wantNoPlaintextIn(t, snapshot, recordings)
 	for _, n := range c.Nodes {
@@ -273,7 +273,7 @@ func TestSecretsSurviveRebootAndRestore_Long(t *testing.T) {
 	backups := t.TempDir()
 	snapshot, key := filepath.Join(backups, "snapshot"), filepath.Join(backups, "key")
 	s.must("", "secret", "key", "export", key)
-	s.must("", "cluster", "snapshot", "save", snapshot)
+	s.must("", "cluster", "snapshot", "save", "--unencrypted", snapshot)
 	c.Cloud.Node.Kill()
 	till.Node.Kill()
 	e2e.NoError(t, till.PowerOff())

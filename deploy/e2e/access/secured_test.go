@@ -77,7 +77,7 @@ func TestSecureExistingCluster(t *testing.T) {
 		return out
 	}
 	snapshot, passwords := filepath.Join(t.TempDir(), "snapshot"), filepath.Join(t.TempDir(), "passwords")
-	leader.AsAdmin("cluster", "snapshot", "save", snapshot)
+	leader.AsAdmin("cluster", "snapshot", "save", "--unencrypted", snapshot)
 	expect(worker, "cluster secure --admin alice --yes", false, "vote")
 	expect(leader, "cluster secure --admin alice", false, "own node on: "+worker.Name, "add --yes")
 	expect(leader, "cluster secure --yes", false, "name one with --admin")

@@ -19,7 +19,7 @@ func TestStateIsRecoveredAfterQuorumLoss_Long(t *testing.T) {
 	leader := c.AwaitLeader()
 	saved := filepath.Join(t.TempDir(), "registry")
 	leader.CLI("role", "weight", "set", "web", "3", "--api", leader.API())
-	c.Nodes[1].CLI("cluster", "snapshot", "save", saved, "--api", c.Nodes[1].API())
+	c.Nodes[1].CLI("cluster", "snapshot", "save", "--unencrypted", saved, "--api", c.Nodes[1].API())
 	if info, err := os.Stat(saved); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("saved: %v %v", info.Mode(), err)
 	}
@@ -86,7 +86,7 @@ func TestNodeNewerThanSnapshotRejoins_Long(t *testing.T) {
 	c := e2e.StartCluster(t, 3)
 	first, late := c.Nodes[0], c.Nodes[2]
 	saved := filepath.Join(t.TempDir(), "registry")
-	first.CLI("cluster", "snapshot", "save", saved, "--api", first.API())
+	first.CLI("cluster", "snapshot", "save", "--unencrypted", saved, "--api", first.API())
 	late.CLI("node", "leave", "--drain", "--api", late.API())
 	e2e.Await(t, "the node's daemon to exit", func() bool { return !late.Running() })
 	late.Name = "late"

@@ -35,7 +35,7 @@ func TestRecoveryAdoptsJobRunAndHoldsOneTimeService(t *testing.T) {
 		{"id": "later", "run": {"cpus": 0.1, "mem": 32, "cmd": "echo began; sleep 20"}}]`)
 	e2e.CLI(t, "job", "start", "first") // the snapshot must have the framework
 	awaitOutput("succeeded", "job", "list")
-	e2e.CLI(t, "cluster", "snapshot", "save", snapshot)
+	e2e.CLI(t, "cluster", "snapshot", "save", "--unencrypted", snapshot)
 	_, err := e2e.TryCLI("task", "exec", "seed", "--", "touch", "stop")
 	e2e.NoError(t, e2e.UnlessKilled(err))
 	awaitOutput("exited", "service", "list")

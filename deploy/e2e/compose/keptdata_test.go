@@ -192,7 +192,7 @@ func TestComposeUpWorksWhileSecretsAreLocked(t *testing.T) {
 	t.Setenv("MUSTER_API", n.API())
 	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
 	p.Up(`db: {<<: *box, scale: 0, volumes: ["data:/v"]}`, "data: {}")
-	e2e.CLI(t, "cluster", "snapshot", "save", snapshot)
+	e2e.CLI(t, "cluster", "snapshot", "save", "--unencrypted", snapshot)
 	n.Kill()
 	e2e.NoError(t, os.Rename(n.Dir, n.Dir+"-lost")) // a new machine lacks the key
 	n.Name = "new"

@@ -111,7 +111,7 @@ func (c *upgradeCluster) doDailyOperations() {
 		{"node", "set", c.nodes[3].Name, "--label", "country=no"},
 		{"node", "settings", "set", "shops", "--with-label", "country=no", "gc_delay=1h"},
 		{"node", "restart", "--all"},
-		{"cluster", "snapshot", "save", filepath.Join(t.TempDir(), "snapshot")},
+		{"cluster", "snapshot", "save", "--unencrypted", filepath.Join(t.TempDir(), "snapshot")},
 	} {
 		c.runRollout(command...)
 	}

@@ -89,7 +89,7 @@ func restoreIntoNewCluster(c *cell) {
 func restoreSnapshotAfterRecovery(c *cell) {
 	snapshot := filepath.Join(c.cluster.dir, "snapshot")
 	c.awaitStandby(time.Time{})
-	c.runTogether("muster cluster snapshot save " + snapshot)
+	c.runTogether("muster cluster snapshot save --unencrypted " + snapshot)
 	c.failOver(c.loseShop1(c.cluster.powerOff))
 	recovered := c.awaitCopies("live", "after the recovery", testbed.Timeout, slices.Clone)
 

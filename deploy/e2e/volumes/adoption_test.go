@@ -37,7 +37,7 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 		moved <- err
 	}()
 	l.awaitPhase(source, "stopping")
-	l.run("cluster", "snapshot", "save", saved)
+	l.run("cluster", "snapshot", "save", "--unencrypted", saved)
 	e2e.NoError(t, os.Remove(hold))
 	e2e.NoError(t, <-moved)
 	web := l.file("{id: /web, cmd: sleep 1000, cpus: 0.1, mem: 32, portDefinitions: [{port: 0}, {port: 0}]}")

@@ -248,7 +248,7 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 			t.Logf("%s: files %s on %s, reboot: %t", time.Now().Format(time.TimeOnly), d.name, round.on.Name, round.reboot)
 			if round.named == "quorum/log" {
 				e2e.NoError(t, os.RemoveAll(c.snapshot))
-				c.voter.CLI("cluster", "snapshot", "save", c.snapshot)
+				c.voter.CLI("cluster", "snapshot", "save", "--unencrypted", c.snapshot)
 			}
 			if round.on.StopDaemon(); round.reboot {
 				e2e.NoError(t, round.on.PowerOff())

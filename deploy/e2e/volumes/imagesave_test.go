@@ -12,7 +12,7 @@ func TestSavedImageReplacesOneThatARecoveryHasLost_Long(t *testing.T) {
 	t.Parallel()
 	l := &ledger{t: t, Cluster: e2e.StartCluster(t, 1)}
 	d, snapshot, archive := l.AwaitLeader(), filepath.Join(t.TempDir(), "snapshot"), filepath.Join(t.TempDir(), "box.tar")
-	l.run("cluster", "snapshot", "save", snapshot)
+	l.run("cluster", "snapshot", "save", "--unencrypted", snapshot)
 	pushed, _, _ := strings.Cut(l.run("image", "push", e2e.ComposeImage(t)), ": uploaded")
 	l.run("image", "save", "box", archive)
 	l.reject("no image was pushed", "image", "save", "other", archive)

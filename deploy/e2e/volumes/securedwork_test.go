@@ -60,7 +60,7 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 	expectUndisturbed("a CA rotation and a restart of all daemons")
 
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	voter.AsAdmin("cluster", "snapshot", "save", snapshot)
+	voter.AsAdmin("cluster", "snapshot", "save", "--unencrypted", snapshot)
 	voter.AsAdmin("service", "restart", "online")
 	starts["online"]++
 	e2e.ExpectStart(t, c.shared, "online", 2, true)

@@ -46,7 +46,7 @@ func TestRestoredSnapshotLeavesTaskOnNewerGroupVolume(t *testing.T) {
 			t.Parallel()
 			o := startOrders(t, binary, volumeKinds["group"])
 			saved := filepath.Join(t.TempDir(), "snapshot")
-			o.run("cluster", "snapshot", "save", saved)
+			o.run("cluster", "snapshot", "save", "--unencrypted", saved)
 			o.nodeWith("live").Kill()
 			o.run("volume", "recover", "shop/db")
 			task := o.task()
