@@ -29,6 +29,8 @@ var stateSteps = []stateStep{
 	{"pod limits", pinSharedPodLimits},
 	{"unavailable volumes", nameUnavailableVolumes},
 	{"backup results", splitBackupResults},
+	{"unencrypted backups of services", allowUnencryptedServiceBackups},
+	{"unencrypted backups of jobs", allowUnencryptedJobBackups},
 	{"compose projects", pinComposeNetworking},
 	{"old defaults", pinOldDefaults},
 	{"old defaults of jobs", pinOldJobDefaults},

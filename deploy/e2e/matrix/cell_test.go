@@ -29,7 +29,7 @@ type definition struct {
 	Capacity float64 // the replicas' minimumHealthCapacity [2 of 3]
 }
 
-const backupField = `{schedule: "%s", to: "s3://backups/matrix", secret: /s3}`
+const backupField = `{schedule: "%s", to: "s3://backups/matrix", secret: /s3, unencrypted: true}`
 
 var (
 	unprotected        = definition{Version: "1", Size: 16}

@@ -108,7 +108,7 @@ const servicesFile = `
   %[4]s
 `
 
-const backupField = `backup: {schedule: "* * * * *", to: "s3://backups/all", keep: 1, secret: s3}`
+const backupField = `backup: {schedule: "* * * * *", to: "s3://backups/all", keep: 1, secret: s3, unencrypted: true}`
 
 func (t *trial) runServices(ctx context.Context, fields ...string) error {
 	text := fmt.Appendf(nil, servicesFile, t.path("side"), t.postgres, t.files, strings.Join(fields, "\n  "))

@@ -21,8 +21,10 @@ type Backup struct {
 	Secret   string `json:"secret,omitempty"`   // name of the cluster secret with the S3 credentials
 
 	OnLoss string `json:"onLoss,omitempty"` // "" means WaitOnLoss
-	// KeySecret names the cluster secret with the age key. Without one, backups are not encrypted.
+	// KeySecret names the cluster secret with the age key. Backups to S3 need either it or Unencrypted.
 	KeySecret string `json:"keySecret,omitempty"`
+	// Unencrypted allows backups to S3 without a key. 0.7.0 drops the field, and the migration restores it.
+	Unencrypted bool `json:"unencrypted,omitempty" since:"8,optional"`
 }
 
 // Values of Backup.OnLoss, which applies when the node with an instance's volumes is declared gone.
@@ -39,16 +41,6 @@ func (b *Backup) Next(after time.Time) time.Time {
 		return time.Time{} // validation reports the error
 	}
 	return schedule.Next(after, zone)
-}
-
-// EncryptionWarning returns a warning if the backups of a service or job leave the cluster unencrypted, or else "".
-// b may be nil.
-func (b *Backup) EncryptionWarning(id string) string {
-	if b == nil || b.KeySecret != "" || !strings.HasPrefix(b.To, S3Scheme) {
-		return ""
-	}
-	return "the backups of " + id + " leave the cluster unencrypted: set backup.keySecret to a secret with a key " +
-		"from `muster cluster snapshot key FILE`"
 }
 
 // S3Scheme is the prefix of a location in an S3 bucket.
@@ -104,5 +96,16 @@ func (a *App) validateBackup(v *violations) {
 		v.add("/backup/secret", "is required for %s: name the secret that holds the credentials", quote(b.To))
 	case !isS3 && b.Secret != "":
 		v.add("/backup/secret", "got %s, but a backup to a directory needs no credentials", quote(b.Secret))
+	}
+	b.validateEncryption(v)
+}
+
+func (b *Backup) validateEncryption(v *violations) {
+	switch {
+	case b.KeySecret != "" && b.Unencrypted:
+		v.add("/backup/unencrypted", "cannot be combined with keySecret %s: remove one of them", quote(b.KeySecret))
+	case b.KeySecret == "" && !b.Unencrypted && strings.HasPrefix(b.To, S3Scheme):
+		v.add("/backup/keySecret", "is required for %s: name a secret with a key from "+
+			"`muster cluster snapshot key FILE`, or set backup.unencrypted to true", quote(b.To))
 	}
 }

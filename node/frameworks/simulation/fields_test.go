@@ -99,7 +99,7 @@ var appOptions = []option{
 		`"unreachableStrategy":{"inactiveAfterSeconds":180,"expungeAfterSeconds":600}`},
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3","keySecret":"k"}`,
-		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`},
+		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore","unencrypted":true}`, `"selfReplicating":true`},
 	{`"tty":true`, `"revocable":true`, `"pools":["all"]`, `"cpuClass":"batch"`},
 	{`"initSteps":[{"name":"a","cmd":"true","user":"app"},{"name":"b","args":["migrate"],"image":"tools"}]`},
 }
@@ -128,7 +128,7 @@ var podOptions = []option{
 	{`"expose":[{"host":"pod.test","port":"ep"}]`, `"allowFrom":["/shop"]`, `"allowAll":true`},
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3","keySecret":"k"}`,
-		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`,
+		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore","unencrypted":true}`, `"selfReplicating":true`,
 		`"cpuClass":"batch"`},
 	{`"scheduling":{"backoff":{"backoff":5,"backoffFactor":2,"maxLaunchDelay":60},"killSelection":"OLDEST_FIRST"}`},
 	{`"scheduling":{"upgrade":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`},

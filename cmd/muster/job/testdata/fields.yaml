@@ -71,3 +71,11 @@ run:
 ---
 id: revocable
 run: {cmd: report, cpus: 1, mem: 32, revocable: true}
+---
+id: unencrypted
+run:
+  cmd: report
+  cpus: 1
+  mem: 32
+  volumes: [{containerPath: files, groupVolume: files, mode: RW}]
+  backup: {schedule: 0 3 * * *, to: "s3://backups/reports", secret: s3, unencrypted: true}

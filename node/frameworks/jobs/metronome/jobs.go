@@ -62,9 +62,6 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	if err := r.checkLimits(job.ID); err != nil {
 		return nil, nil, err
 	}
-	if text := job.Run.Backup.EncryptionWarning(job.ID); text != "" {
-		r.warnings = append(r.warnings, text)
-	}
 	if job.Run.IgnoresCmd() {
 		r.warnings = append(r.warnings, "run.cmd is ignored: without an image, run.args takes precedence")
 	}

@@ -69,7 +69,6 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 			followMovedTags(s, u.Services)
 		}
 		warnings = append(warnings, a.unservedAddresses(u.Services)...)
-		warnings = append(warnings, unencryptedBackups(s, u.Services)...)
 		if err := checkExpectedVersion(r, s, u); err != nil {
 			return err
 		}

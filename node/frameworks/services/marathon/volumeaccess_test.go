@@ -36,7 +36,7 @@ func TestLimitedUserCannotReachGroupVolumesOfPrivilegedWork(t *testing.T) {
 	}
 	const (
 		denied    = "ask an admin"
-		backup    = `{"schedule":"@daily","to":"s3://bucket","secret":"/shop/s3"}`
+		backup    = `{"schedule":"@daily","to":"s3://bucket","secret":"/shop/s3","unencrypted":true}`
 		mountBoth = `"container":{"volumes":[{"containerPath":"/v","groupVolume":"code","mode":"RO"},` +
 			`{"containerPath":"/w","groupVolume":"own","mode":"RW"}]}`
 	)

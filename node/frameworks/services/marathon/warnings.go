@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -89,20 +88,6 @@ func invalidVIPLabels(c services.Change) (texts []string) {
 			if _, _, err := netmap.ParseVIPLabel(value, "marathon"); err != nil {
 				texts = append(texts, fmt.Sprintf("ignored a VIP label of %s: %v", id, err))
 			}
-		}
-	}
-	return texts
-}
-
-// unencryptedBackups returns the encryption warnings of the services that the change c does more than scale.
-func unencryptedBackups(s *services.Scheduler, c services.Change) (texts []string) {
-	for _, id := range slices.Sorted(maps.Keys(c)) {
-		old, next := s.App(id), c[id]
-		if next == nil || (changeVerb(old, next) == "scale" && reflect.DeepEqual(old.Backup, next.Backup)) {
-			continue
-		}
-		if text := next.Backup.EncryptionWarning(id); text != "" {
-			texts = append(texts, text)
 		}
 	}
 	return texts
