@@ -133,14 +133,14 @@ func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 		if err != nil {
 			return nil, err
 		}
-		task.UID, task.GID, task.Groups = who.Uid, who.Gid, who.Sgids
+		task.UID, task.GID, task.Groups = who.Uid, who.Gid, supplementaryGroups(who, &task.Rights)
 		task.Env = mergeEnv(task.Env, mergeEnv([]string{"HOME=" + who.Home}, spec.Env))
 	} else if spec.User != "" {
 		who, err := lookupUser(spec.User)
 		if err != nil {
 			return nil, err
 		}
-		task.UID, task.GID, task.Groups = who.Uid, who.Gid, who.Sgids
+		task.UID, task.GID, task.Groups = who.Uid, who.Gid, supplementaryGroups(who, &task.Rights)
 	}
 	d.setOutputFiles(task, spec)
 	setAttachOptions(task, spec)

@@ -93,7 +93,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		Dir:      cmp.Or(spec.WorkDir, isolate.SandboxPath),
 		UID:      who.Uid,
 		GID:      who.Gid,
-		Groups:   who.Sgids,
+		Groups:   supplementaryGroups(who, &rights),
 		Hostname: spec.Hostname,
 		Stage:    d.stage(),
 		Limits:   limits,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/moby/sys/user"
 	"golang.org/x/sys/unix"
@@ -47,6 +48,16 @@ func lookupUser(name string) (*user.ExecUser, error) {
 		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
 	return &user.ExecUser{Uid: who.UID, Gid: who.GID, Sgids: who.Groups}, nil
+}
+
+// supplementaryGroups returns a process's supplementary groups. Where setgid programs work, they include the primary
+// group, as in Docker. Otherwise such a program would shed that group, and read the files that deny access to it.
+func supplementaryGroups(who *user.ExecUser, r *state.Privileges) []int {
+	setgidWorks := r.NewPrivileges || r.Privileged
+	if !setgidWorks || slices.Contains(who.Sgids, who.Gid) {
+		return who.Sgids
+	}
+	return append([]int{who.Gid}, who.Sgids...)
 }
 
 // chownSandbox makes the given user the owner of the sandbox.
