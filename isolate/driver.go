@@ -125,6 +125,8 @@ type Spec struct {
 	Privileged bool
 	// Capabilities changes the capabilities that the container would otherwise get.
 	Capabilities CapabilityChanges
+	// DockerRestrictions gives added capabilities only to root, and makes noexec the default of the parameter tmpfs.
+	DockerRestrictions bool
 	// NewPrivileges makes the setuid binaries and file capabilities in the container's image take effect.
 	NewPrivileges bool
 	OpenStdin     bool  // reading stdin blocks instead of returning EOF

@@ -59,7 +59,7 @@ func (r *rights) grantFor(spec *isolate.Spec, withheld capabilities) (grant, err
 	g.bounding |= add
 	g.effective |= add
 	g.requested |= add
-	if !spec.Capabilities.AddAll { // a user other than root gets only what is requested by name
+	if !spec.Capabilities.AddAll && !spec.DockerRestrictions { // other users get at most what is requested by name
 		g.anyUser |= add
 	}
 	return g.restrict(r.held), nil

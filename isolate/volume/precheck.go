@@ -13,7 +13,7 @@ import (
 // Precheck returns an error if every node would reject a container's volumes, regardless of the node's settings. It
 // does no I/O.
 func Precheck(c *mesos.ContainerInfo) error {
-	mounted, err := dockerTmpfs(c.GetDocker())
+	mounted, err := dockerTmpfs(c.GetDocker(), false)
 	if err != nil {
 		return err
 	}

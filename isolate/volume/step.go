@@ -137,7 +137,7 @@ func (s *Step) resolveVolumes(spec *isolate.Spec) (list []isolate.Volume, left [
 		}
 		list = append(list, one)
 	}
-	memory, err := dockerTmpfs(spec.Container.GetDocker())
+	memory, err := dockerTmpfs(spec.Container.GetDocker(), spec.DockerRestrictions)
 	if err != nil {
 		return nil, nil, err
 	}

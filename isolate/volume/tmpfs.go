@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"muster/isolate"
@@ -91,14 +92,18 @@ func Tmpfs(options string) (isolate.Volume, error) {
 	return v, nil
 }
 
-// dockerTmpfs returns the volumes for Docker's tmpfs parameters, such as "/run:size=64m".
-func dockerTmpfs(d *mesos.ContainerInfo_DockerInfo) ([]isolate.Volume, error) {
+// dockerTmpfs returns the volumes for Docker's tmpfs parameters, such as "/run:size=64m". With noexec, only those
+// with the option exec can hold programs. Docker: daemon/oci_linux.go, withMounts.
+func dockerTmpfs(d *mesos.ContainerInfo_DockerInfo, noexec bool) ([]isolate.Volume, error) {
 	var all []isolate.Volume
 	for _, p := range d.GetParameters() {
 		if p.GetKey() != "tmpfs" {
 			continue
 		}
 		to, options, _ := strings.Cut(p.GetValue(), ":")
+		if noexec && !slices.Contains(strings.Split(options, ","), "exec") {
+			options += ",noexec"
+		}
 		v, err := Tmpfs(options)
 		if err == nil && !strings.HasPrefix(to, "/") {
 			err = errors.New("not an absolute path")

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
+	"muster/offers/extension/composelabel"
 )
 
 // digestLabel holds a digest of a job's definition and of the versions of its secrets and configs.
@@ -93,14 +94,25 @@ func (j *job) state() string {
 	return strings.Join(parts, "; ")
 }
 
+// undigestedLabels lists the labels whose change updates a job without running it again.
+var undigestedLabels = slices.Concat(translate.NetworkLabels, []string{composelabel.DockerRestrictions})
+
+// undigestedLabelsDiffer reports whether a unit's undigestedLabels differ from those among the given labels.
+func undigestedLabelsDiffer(unit *translate.Unit, labels map[string]string) bool {
+	own, _ := unit.Definition["labels"].(map[string]any)
+	return slices.ContainsFunc(undigestedLabels, func(key string) bool {
+		value, _ := own[key].(string)
+		return value != labels[key]
+	})
+}
+
 // stampJob sets a job's digestLabel and returns it. The argument versions holds the items' versions by KIND:NAME.
 // Deployed jobs have this digest, so any change to its input would run all one-time jobs again.
 func stampJob(u *translate.Unit, versions map[string]int) (string, error) {
 	labels := u.Definition["labels"].(map[string]any)
 	delete(labels, digestLabel)
-	// A job does not run again because its networks have changed.
 	all := maps.Clone(labels)
-	maps.DeleteFunc(labels, func(key string, _ any) bool { return slices.Contains(translate.NetworkLabels, key) })
+	maps.DeleteFunc(labels, func(key string, _ any) bool { return slices.Contains(undigestedLabels, key) })
 	text, err := json.Marshal(u.Definition)
 	maps.Copy(labels, all)
 	text = bytes.Replace(text, []byte(`,"networks":[{"mode":"host"}]`), nil, 1)

@@ -6,21 +6,11 @@ import (
 	"strings"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/compose/translate"
 	"muster/node/apitypes"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
 	"muster/offers/extension/composelabel"
 )
-
-// networksDiffer reports whether a unit's network labels differ from those among the given labels.
-func networksDiffer(unit *translate.Unit, labels map[string]string) bool {
-	own, _ := unit.Definition["labels"].(map[string]any)
-	return slices.ContainsFunc(translate.NetworkLabels, func(key string) bool {
-		value, _ := own[key].(string)
-		return value != labels[key]
-	})
-}
 
 // warnOfUnsharedNames warns if the project joins a network of another project whose short names it cannot resolve.
 func (u *update) warnOfUnsharedNames() {

@@ -14,11 +14,12 @@ func TestNetworkLabelsUpdateAJobWithoutRunningIt(t *testing.T) {
 	labels := map[string]any{}
 	unit := &translate.Unit{Definition: map[string]any{"labels": labels}}
 	before, err := stampJob(unit, nil)
-	if err != nil || networksDiffer(unit, nil) {
+	if err != nil || undigestedLabelsDiffer(unit, nil) {
 		t.Fatalf("a job without networks needs an update, or: %v", err)
 	}
 	labels[composelabel.Networks] = "back"
-	if after, err := stampJob(unit, nil); err != nil || after != before || !networksDiffer(unit, nil) {
+	labels[composelabel.DockerRestrictions] = "true"
+	if after, err := stampJob(unit, nil); err != nil || after != before || !undigestedLabelsDiffer(unit, nil) {
 		t.Errorf("got the digest %s, the labels %v and %v; want %s and the networks", after, labels, err, before)
 	}
 }

@@ -96,7 +96,7 @@ func (u *update) planJob(unit *translate.Unit, p *plan) error {
 	if unit.Kind == translate.OneTime && (changed || !before.completed()) {
 		p.Runs = append(p.Runs, unit.ID)
 	}
-	if !changed && !networksDiffer(unit, before.Labels) {
+	if !changed && !undigestedLabelsDiffer(unit, before.Labels) {
 		return nil
 	}
 	change := marathon.DefinitionChange{ID: unit.ID}

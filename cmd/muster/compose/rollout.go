@@ -211,7 +211,7 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 	}
 	r.refreshJobImage(s.Unit)
 	switch s.changed = j == nil || j.Labels[digestLabel] != digest || r.recreates(s.Unit); {
-	case s.changed && j != nil && s.Kind == translate.Triggered, !s.changed && networksDiffer(s.Unit, j.Labels):
+	case s.changed && j != nil && s.Kind == translate.Triggered, !s.changed && undigestedLabelsDiffer(s.Unit, j.Labels):
 		err = replaceJob(ctx, r.nodes, s.ID, s.Definition)
 	case s.changed: // without the history of the previous definition, a successful run is one of this definition
 		if err = deleteJob(ctx, r.nodes, s.ID); err == nil {

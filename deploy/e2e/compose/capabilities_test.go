@@ -20,12 +20,16 @@ func TestNonRootUserHasOnlyNamedCapabilities(t *testing.T) {
 		root: {<<: *box, cap_drop: [NET_RAW]}`, "")
 	for service, want := range map[string]string{
 		"dropped": "CapEff: 0000000000000000 CapBnd: 00000000a00405fb",
-		"added":   "CapEff: 0000000000000400 CapBnd: 00000000a00425fb",
+		"added":   "CapEff: 0000000000000000 CapBnd: 00000000a00425fb",
 		"root":    "CapEff: 00000000a00405fb CapBnd: 00000000a00405fb",
 	} {
 		for _, process := range []string{"1", "self"} { // the service's command, and an exec session
 			p.Expect(service, "grep -E 'Cap(Eff|Bnd)' /proc/"+process+"/status", want)
 		}
+	}
+	groups := p.Run("exec", "--user", "5:6", "root", "grep", "Groups", "/proc/self/status")
+	if !strings.Contains(groups, "\t6 ") {
+		t.Errorf("an exec session lacks its primary group: %q", groups)
 	}
 
 	const docker = `{image: box, parameters: [{key: user, value: "1000"}, {key: cap-drop, value: NET_RAW}]}`

@@ -85,9 +85,10 @@ func TestComposeUpRestartsNothingWithEitherRelease(t *testing.T) {
 		return
 	}
 	u := deployWithLastRelease(t, last, "")
+	const onlyLabel = "~ /shop/web\n    + labels.muster.compose.docker-restrictions: \"true\"\n" // for its tmpfs
 	for _, daemon := range []string{last, e2e.Binary} {
 		u.restartDaemon(daemon)
-		if plan := u.Run("up", "--dry-run"); plan != "no changes\n" {
+		if plan := u.Run("up", "--dry-run"); plan != onlyLabel {
 			t.Errorf("with %s: got the plan:\n%s", daemon, plan)
 		}
 		u.Run("up")

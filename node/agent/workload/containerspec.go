@@ -40,6 +40,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		w.applyProjectAddresses(t, &s)
 		options := composelabel.OfTask(info.GetLabels().GetLabels())
 		s.RunAsInit, s.HighLimits = options.CommandIsPID1, options.HighLimits
+		s.DockerRestrictions = options.DockerRestrictions
 	}
 	if w.Host.SwitchUser {
 		s.User = t.Launch.GetUser()

@@ -18,6 +18,8 @@ const (
 	Retries     = "muster.compose.retries"
 	DependsOn   = "muster.compose.depends-on" // comma-separated IDs of services
 
+	DockerRestrictions = "muster.compose.docker-restrictions" // "true" or absent; 0.7.0 neither sets nor reads it
+
 	PostStart = "muster.compose.post_start" // hooks as JSON, with their environment variables
 	PreStop   = "muster.compose.pre_stop"   // likewise
 
@@ -54,6 +56,7 @@ type Options struct {
 	KeepEmptyVolumes   bool // a failed first launch is repeated on the same volumes
 	ExcuseNeverHealthy bool // a health check that has never passed does not block updates
 	Substituted        bool // it runs another command for now, and needs its layers again afterwards
+	DockerRestrictions bool // cap-add applies only to root, and a tmpfs is noexec by default
 
 	NetworkOf     string // the service of the same group whose network it joins, instead of having its own
 	NetworkShared bool   // other services of its group may join its network
@@ -78,6 +81,7 @@ func Parse(labels map[string]string) Options {
 		ResumeContainers: labels[Suspended] != "" && stopped == "", RecreateContainers: stopped != "",
 		DeleteLayers: stopped == "true",
 	}
+	o.DockerRestrictions = labels[DockerRestrictions] == "true"
 	o.NetworkOf, o.NetworkShared = labels[NetworkOf], labels[NetworkShared] == "true"
 	if seconds, valid := parseNumber(labels[StopTimeout]); valid {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)

@@ -26,6 +26,7 @@ func TestLabelsSelectOptions(t *testing.T) {
 		"project=p":                 member,
 		"project=p one-off=true":    oneOff,
 		"project=p replaced-by=x":   substituted,
+		"docker-restrictions=true":  {DockerRestrictions: true},
 		"suspended=1":               {ResumeContainers: true},
 		"suspended=1 stopped=other": {RecreateContainers: true},
 		"stopped=true":              {RecreateContainers: true, DeleteLayers: true},

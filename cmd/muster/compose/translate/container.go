@@ -11,6 +11,7 @@ import (
 
 	"muster/cmd/muster/compose/allow"
 	"muster/isolate/lib/cpuset"
+	"muster/offers/extension/composelabel"
 	"muster/offers/mesos"
 )
 
@@ -95,14 +96,35 @@ func (s *service) takePrivileges() {
 	}
 	s.checkRawSockets()
 	s.parameter("cap-drop", s.knownCapabilities("cap_drop", take(&c.CapDrop))...) // first, because it may drop ALL
-	for _, name := range s.knownCapabilities("cap_add", take(&c.CapAdd)) {
-		s.parameter("cap-add", name)
-		s.requirePrivilege("cap_add", allow.Capabilities, name)
-	}
+	s.takeAddedCapabilities()
 	for i := range c.Devices {
 		s.takeDevice(&c.Devices[i])
 	}
 	s.takeSecurityOptions()
+}
+
+// takeAddedCapabilities gives the capabilities of cap_add only to root, as Docker does. The label alone applies from the
+// next container on. A running container of 0.7.0 is recreated only if the file shows that it has another user.
+func (s *service) takeAddedCapabilities() {
+	added := s.knownCapabilities("cap_add", take(&s.config.CapAdd))
+	if len(added) == 0 {
+		return
+	}
+	for _, name := range added {
+		s.parameter("cap-add", name)
+		s.requirePrivilege("cap_add", allow.Capabilities, name)
+	}
+
+	s.labels[composelabel.DockerRestrictions] = "true"
+	if user, _ := s.fields["user"].(string); s.Kind == Service && !isRootUser(user) {
+		s.setContainerLabel(composelabel.DockerRestrictions, "true")
+	}
+}
+
+// isRootUser reports whether a value of the form USER[:GROUP] is empty or names root.
+func isRootUser(value string) bool {
+	user, _, _ := strings.Cut(value, ":")
+	return user == "" || user == "0" || user == "root"
 }
 
 func (s *service) takeSecurityOptions() {
@@ -201,5 +223,6 @@ func (s *service) addTmpfs(key, target string, options []string) {
 		}
 		return !supported
 	})
+	s.labels[composelabel.DockerRestrictions] = "true"
 	s.parameter("tmpfs", strings.TrimSuffix(target+":"+strings.Join(options, ","), ":"))
 }

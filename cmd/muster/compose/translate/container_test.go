@@ -182,3 +182,11 @@ func TestSeccompStaysDisabledWhileTheFileRequestsIt(t *testing.T) {
 		expect(t, option, got, []string{want})
 	}
 }
+
+func TestTmpfsOfTheVolumeDriverAllowsPrograms(t *testing.T) {
+	for options, want := range map[string]string{"": "exec", "size=1m": "size=1m,exec", "noexec": "noexec"} {
+		file := `services: {web: {image: a, volumes: ["mem:/v"]}}
+volumes: {mem: {driver_opts: {type: tmpfs, device: tmpfs, o: "` + options + `"}}}`
+		expect(t, file, describe(t, file, nil), []string{"{key:tmpfs,value:/v:" + want + "}"})
+	}
+}

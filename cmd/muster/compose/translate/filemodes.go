@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"muster/node/frameworks/definition"
 	"muster/node/secrets/catalog"
@@ -73,8 +72,7 @@ func (s *service) bindReference(config string) definition.Secret {
 	if d := s.image().Defaults; d != nil {
 		user = cmp.Or(user, d.User)
 	}
-	user, _, _ = strings.Cut(user, ":")
-	if owner := s.fileOwners[config]; owner != nil && (user == "" || user == "0" || user == "root") {
+	if owner := s.fileOwners[config]; owner != nil && isRootUser(user) {
 		ref.UID, ref.GID = &owner.UID, &owner.GID
 	}
 	return ref

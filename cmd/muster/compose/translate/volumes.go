@@ -50,7 +50,11 @@ func (s *service) addNamedVolume(m mount, name string) {
 	case config.Driver != "" && config.Driver != "local":
 		s.fail(key+".driver", "%q is not supported: use local, or a CSI volume in x-muster", config.Driver)
 	case options["type"] == "tmpfs":
-		s.addTmpfs("volumes", m.target, strings.Split(options["o"], ","))
+		flags := strings.FieldsFunc(options["o"], func(c rune) bool { return c == ',' })
+		if !slices.Contains(flags, "exec") && !slices.Contains(flags, "noexec") {
+			flags = append(flags, "exec") // Docker's volume driver has no default options, unlike a tmpfs mount
+		}
+		s.addTmpfs("volumes", m.target, flags)
 	case strings.Contains(options["o"], "bind") && options["device"] != "":
 		source := options["device"]
 		if !filepath.IsAbs(source) {
