@@ -2,7 +2,7 @@
 .PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	test-kubernetes-page spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data \
-	test-arm64 test-matrix test-compat test-race check-inputs release-check soak fixture
+	test-arm64 test-docker test-matrix test-compat test-race check-inputs release-check soak fixture
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -111,6 +111,10 @@ test-service:
 # Restarts network managers, firewalls and Docker under running services, in qemu. STEPS selects some steps.
 test-host:
 	deploy/vm/host.sh $(STEPS)
+
+# Runs the container probe in Docker, in qemu, and compares the output with its recording. UPDATE=1 rewrites that.
+test-docker:
+	deploy/vm/docker.sh $(if $(UPDATE),update)
 
 # Runs the arm64 package in qemu, as a worker of a cluster on this machine.
 test-arm64:

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Creates a Debian system with systemd in DIR, unless it already exists with these packages.
+# Creates a Debian system with systemd in DIR, unless it already exists with these packages. DEBIAN selects the release.
 #   debian.sh DIR [PACKAGE...]
 set -eu
 root=$1
 shift
 [ ! -e "$root/ready" ] || [ "$(cat "$root/ready")" != "$*" ] || exit 0
 rm -rf "$root"
-debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,procps bookworm "$root"
+debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,procps "${DEBIAN:-bookworm}" "$root"
 if [ $# -gt 0 ]; then
 	printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d" # start no service on this machine
 	install="apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io"

@@ -55,6 +55,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"docs", limit, "make docs", nil},
 		{"test-demo", limit, "make test-demo", []requirement{root}},
 		{"test-service", 2 * limit, "deploy/vm/service.sh", []requirement{root}},
+		{"test-docker", 2 * limit, "deploy/vm/docker.sh", []requirement{root}},
 		{"bench", limit, "make -s muster && export CGO_ENABLED=0 && go run -trimpath ./deploy/bench " +
 			`-against "$(go run -trimpath ./deploy/release/build)" ` + release.ShortBenchmarks, []requirement{root}},
 	}), err
