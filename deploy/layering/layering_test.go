@@ -221,7 +221,7 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/kubernetes/executor": {"offers/extension/nodestate", "isolate/image/registryconfig", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/lib/durable", "isolate/logs", "offers/mesos", "offers/resource"},
 
-	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/registry"},
+	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/extension/pool", "offers/registry"},
 
 	"node/frameworks/kubernetes/metricsapi": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec"},
 	"node/frameworks/kubernetes/spec":       {"node/frameworks/definition", "offers/extension/pool", "offers/resource"},

@@ -40,6 +40,10 @@ func composeSchema(services, jobFields *descriptions) *schema {
 	}
 	port := map[string]*schema{
 		"endPort": {Type: []string{"integer"}, Description: "Last port of a range that starts at `published`."},
+		"nodes": {
+			Enum:        []any{"all", "pools", "instances"},
+			Description: "The nodes that open the port. Default: those on which the service may run.",
+		},
 	}
 	project := map[string]*schema{
 		"edition": {Enum: []any{2, "2"}, Description: "Has no effect, because all projects have edition 2."},

@@ -18,6 +18,7 @@ const safeDefaultsField = "safeDefaults"
 var oldDefaultPins = []func(*registry.State) jsonEdit{
 	pinComposeReach,
 	pinOpenInternalNetworks,
+	pinPortsOnAllNodes,
 }
 
 // pinOldDefaults applies oldDefaultPins to the definitions of the entries without the mark, and marks those entries.

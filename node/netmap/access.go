@@ -71,6 +71,13 @@ func (m *Map) IsClosedPort(port uint16) bool {
 	return n != nil && slices.Contains(n.ClosedPorts, port)
 }
 
+// MatchesSelector reports whether the selector of a published port includes the local node. The SharedNode opens the
+// ports of all nodes on its machine.
+func (m *Map) MatchesSelector(selector string) bool {
+	n := m.Local()
+	return n != nil && (selector == "" || slices.Contains(n.Selectors, selector) || m.SharedNode() == m.Self)
+}
+
 // Admits reports whether the tasks of the service or job with the given path may connect to s.
 func (s *Service) Admits(client string) bool {
 	matches := func(allowed string) bool {

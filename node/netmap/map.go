@@ -73,6 +73,9 @@ type Node struct {
 	// publish or expose them. For any node, it also lists the Kubernetes node ports that its tasks hold.
 	ClosedPorts []uint16 `json:"closed_ports,omitempty"`
 
+	// Selectors lists the selectors of published ports that match the node, in sorted order. See route.Published.
+	Selectors []string `json:"selectors,omitempty"`
+
 	// TasksUnknown means that the agent has not re-registered, and that the leader has no earlier map with its backends.
 	TasksUnknown bool `json:"tasks_unknown,omitempty"`
 	// Offline means that the leader has marked the agent unreachable. Other nodes may still reach its tasks.

@@ -147,6 +147,7 @@ func (b *Builder) computeDelta(now time.Time) (d replica.Delta) {
 		c := b.catalog.decode()
 		b.tasks.SetCatalog(c)
 		b.nodes.setPorts(&netmap.Map{Services: b.tasks.Services()}, tenant.NewDirectory(c.Groups, c.Grants))
+		b.nodes.setSelectors(c.Selectors())
 		groups := backends.Groups(c)
 		d.Groups, b.groups = replica.CompareValues(b.groups, groups), groups
 	}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"muster/node/frameworks/placement"
 	"muster/node/netmap"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
@@ -42,6 +43,7 @@ type nodeTable struct {
 	addresses *ipam.State
 	tasks     *backends.Tracker
 	ports     portPolicy
+	selectors selectorTable
 
 	members     map[netmap.NodeID]*member
 	agentOwners map[string]netmap.NodeID
@@ -62,7 +64,7 @@ func newNodeTable(sources Sources, addresses *ipam.State, tasks *backends.Tracke
 	t := &nodeTable{
 		sources: sources, addresses: addresses, tasks: tasks, ports: newPortPolicy(previous), previous: previous,
 		members: map[netmap.NodeID]*member{}, agentOwners: map[string]netmap.NodeID{}, agentStates: map[string]agentState{},
-		entries: map[netmap.NodeID]*netmap.Node{}, reserved: sets.Counts[netip.Addr]{},
+		entries: map[netmap.NodeID]*netmap.Node{}, reserved: sets.Counts[netip.Addr]{}, selectors: newSelectorTable(),
 	}
 	for id := range addresses.Registered() {
 		t.staleMembers.Add(id)
@@ -107,6 +109,13 @@ func (t *nodeTable) setAgentState(id string, state agentState) {
 func (t *nodeTable) setPorts(m *netmap.Map, tenants tenant.Directory) {
 	if t.ports.setServices(m, tenants) {
 		t.markEntriesStale()
+	}
+}
+
+// setSelectors applies the selectors of all published ports.
+func (t *nodeTable) setSelectors(all map[string]placement.Selector) {
+	for _, id := range t.selectors.setSelectors(all) {
+		t.staleEntries.Add(id)
 	}
 }
 
@@ -196,6 +205,7 @@ func (t *nodeTable) readMember(s *registry.State, id netmap.NodeID) {
 		t.agentOwners[agentID(a)] = id
 	}
 	m.agents = agents
+	t.selectors.setAgent(id, currentAgent(agents).GetInfo())
 	t.staleEntries.Add(id)
 }
 
@@ -273,6 +283,7 @@ func (t *nodeTable) deriveEntry(id netmap.NodeID, m *member) *netmap.Node {
 	agent := currentAgent(m.agents)
 	n, old, state := new(*reported), t.previous.Nodes[id], t.agentStates[agentID(agent)]
 	n.Agent, n.Offline = agentID(agent), !isAdmitted(agent)
+	n.Selectors = t.selectors.keysOf(id)
 	// After a snapshot has been restored on a new machine, the backends are neither in the view nor in the previous map.
 	n.TasksUnknown = state == agentRecovered && (old == nil || old.TasksUnknown || t.previous.Scope != nil)
 	t.ports.closeOfferedPorts(id, n, agent.GetInfo().GetResources())

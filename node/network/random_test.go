@@ -107,6 +107,7 @@ func (w *randomWorld) changeMember(id string) {
 func (w *randomWorld) changeAgent(id string) {
 	info := agentInfo(id)
 	info.Resources = hostPort(w.T, 8000+w.IntN(2))
+	info.Attributes = []*mesos.Attribute{{Name: new("disk"), Text: &mesos.Value_Text{Value: new(pick(w, "ssd", "hdd"))}, Type: mesos.Value_TEXT.Enum()}}
 	switch {
 	case !isAdmitted(w.state.Agent(id)):
 		w.commit(&registry.Op{Op: &registry.Op_MarkAgentReachable{MarkAgentReachable: &registry.MarkAgentReachable{Agent: info, PeerId: &id}}})
@@ -200,7 +201,8 @@ func (w *randomWorld) changeCatalog(id string) {
 		}))
 	default:
 		fields := pick(w, ``, `"locality":"site"`, `"failOpen":true`, `"allowFrom":["/web"]`, `"aliases":["alias"]`,
-			`"publish":[{"port":8000}]`, `"portDefinitions":[{"port":80}]`)
+			`"publish":[{"port":8000}]`, `"portDefinitions":[{"port":80}]`,
+			`"publish":[{"port":8001}],"constraints":[["disk","IS","ssd"]]`)
 		w.put(services.Store, services.DefinitionKeyPrefix+pick(w, randomServices...), orNil(json.RawMessage(`{"app":{`+fields+`}}`)))
 	}
 }

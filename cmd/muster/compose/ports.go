@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
@@ -58,7 +59,10 @@ func (u *update) checkPorts(state *deployed) error {
 		if a == nil || len(a.Publish) == 0 || a.Running == 0 {
 			continue
 		}
-		targets := u.targets[:min(len(u.targets), maxNodeQueries)]
+		listening := slices.DeleteFunc(slices.Clone(u.targets), func(t target) bool {
+			return !slices.ContainsFunc(a.Publish, func(p definition.Published) bool { return t.opens(a, p) })
+		})
+		targets := listening[:min(len(listening), maxNodeQueries)]
 		ports := make([][]portstatus.Port, len(targets))
 		var queries sync.WaitGroup
 		for i, t := range targets {
@@ -72,16 +76,28 @@ func (u *update) checkPorts(state *deployed) error {
 					failures = append(failures, t.Name+": "+ports[i][at].Error)
 				}
 			}
+			if len(failures) == 0 {
+				continue
+			}
 			text := fmt.Sprintf("services.%s.ports: %s is not open on %s", a.Labels[translate.ServiceLabel], p,
 				strings.Join(failures, "; "))
-			if len(failures) > 0 && len(failures) == len(u.targets) {
+			opening := slices.DeleteFunc(slices.Clone(listening), func(t target) bool { return !t.opens(a, p) })
+			if len(failures) >= len(opening) {
 				errs = append(errs, errors.New(text))
-			} else if len(failures) > 0 {
+			} else {
 				warnf(u.cmd, "%s", text)
 			}
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// opens reports whether the node should open one of a service's ports.
+func (t target) opens(a *marathon.App, p definition.Published) bool {
+	if s, found := placement.PortSelector(a.App, p); p.Nodes == definition.AllNodes || (found && s.Matcher()(t.properties)) {
+		return true
+	}
+	return slices.ContainsFunc(*a.Tasks, func(task marathon.Task) bool { return task.SlaveID == t.properties.Agent })
 }
 
 func portIndex(ports []portstatus.Port, a *marathon.App, p definition.Published) int {
@@ -106,12 +122,9 @@ func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port)
 		if len(list.Services) == 0 {
 			return err == nil || cli.IsOutage(err), err
 		}
-		hasInstance := slices.ContainsFunc(list.Services[0].Backends, func(b diagnose.Backend) bool {
-			return string(b.Node) == string(t.Peer)
-		})
 		pending := slices.ContainsFunc(a.Publish, func(p definition.Published) bool {
 			hasAddress := p.Address == "" || strings.HasPrefix(p.Address, "127.")
-			return hasAddress && (p.Nodes != definition.InstanceNodes || hasInstance) && portIndex(ports, a, p) < 0
+			return hasAddress && t.opens(a, p) && portIndex(ports, a, p) < 0
 		})
 		return pending || list.Services[0].Ready == 0, err
 	})

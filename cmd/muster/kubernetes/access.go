@@ -34,7 +34,7 @@ type access struct {
 }
 
 // findAccess prefers the virtual IP, which works only on nodes and in tasks. Other machines use a published port of the
-// node that they already reach.
+// node that they already reach, or else of a node with an API server.
 func findAccess(c *cobra.Command, t target, st spec.Status) (a access, _ error) {
 	if acceptsConnections(c.Context(), st.Server) {
 		return a, nil
@@ -52,11 +52,18 @@ func findAccess(c *cobra.Command, t target, st spec.Status) (a access, _ error) 
 	if err != nil {
 		return a, err
 	}
-	host := node.Hostname()
-	if cli.IsLoopback(node) && len(st.ControlPlane) > 0 && len(st.ControlPlane[0].Hosts) > 0 { // a tunnel for only the API
-		host = st.ControlPlane[0].Hosts[0]
+	serverAt := func(host string) string { return "https://" + net.JoinHostPort(host, strconv.Itoa(port)) }
+	a.server = serverAt(node.Hostname())
+	if len(st.ControlPlane) == 0 || len(st.ControlPlane[0].Hosts) == 0 {
+		return a, nil
 	}
-	a.server = "https://" + net.JoinHostPort(host, strconv.Itoa(port))
+
+	// A loopback address is a tunnel for only the API. A node where the control plane may not run lacks the port.
+	other := serverAt(st.ControlPlane[0].Hosts[0])
+	if cli.IsLoopback(node) ||
+		(a.publish == 0 && !acceptsConnections(c.Context(), a.server) && acceptsConnections(c.Context(), other)) {
+		a.server = other
+	}
 	return a, nil
 }
 
@@ -112,7 +119,7 @@ func checkNewFile(name string) error {
 // instructions returns the lines that tell the user how to get a working kubeconfig.
 func (a access) instructions(t target, file string) (lines []string) {
 	if a.publish != 0 {
-		lines = append(lines, "This machine is outside the cluster network. Open a port on all addresses of all nodes:",
+		lines = append(lines, "This machine is outside the cluster network. Open a port on the control plane's nodes:",
 			fmt.Sprintf("  %s --publish %d", t.commandLine("upgrade"), a.publish))
 	}
 	command := t.commandLine("kubeconfig")

@@ -27,7 +27,7 @@ func createCommand() *cobra.Command {
 		}
 		change := flags.change(c)
 		def.Cluster, def.MinNodes, def.AllMachines = change.Apply(def.Cluster), change.MinNodes, change.AllMachines
-		def.Name = t.name
+		def.Name, def.PublishOnAllNodes = t.name, flags.allNodes
 		for _, text := range constraints {
 			def.ControlPlane.Constraints = append(def.ControlPlane.Constraints, strings.SplitN(text, ":", 3))
 		}

@@ -21,6 +21,7 @@ type settings struct {
 	expose   []string
 	groups   map[string]string
 	baseline bool
+	allNodes bool
 }
 
 func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
@@ -31,7 +32,9 @@ func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
 	f.Var(&s.minNodes, "min-nodes", "Kubernetes nodes that run even without pods, or all for one on every eligible machine")
 	f.DurationVar(&s.nodeIdle, "node-idle", time.Duration(defaults.NodeIdleSeconds)*time.Second,
 		"how long a Kubernetes node without pods keeps running")
-	f.IntVar(&s.port, "publish", 0, "`PORT` on every muster node that forwards to the API server, or 0 for none")
+	f.IntVar(&s.port, "publish", 0, "`PORT` of the control plane's nodes that forwards to the API server, or 0 for none")
+	f.BoolVar(&s.allNodes, "publish-on-all-nodes", false,
+		"open that port and the ports of Services on all muster nodes, instead of only where they may run")
 	f.StringToStringVar(&s.mirrors, "registry-mirror", nil,
 		"`HOST=URL`: pods pull the images of the registry HOST, or * for all, from URL (repeatable)")
 	f.StringSliceVar(&s.expose, "expose", nil, "`KINDS` that are reachable from outside the cluster: all, none, "+
@@ -48,7 +51,7 @@ func (s *settings) change(c *cobra.Command) spec.Change {
 		Image: ifGiven(c, "image", s.image), MinNodes: s.minNodes.count, AllMachines: s.minNodes.all,
 		NodeIdleSeconds: ifGiven(c, "node-idle", s.nodeIdle.Seconds()), PublishedPort: ifGiven(c, "publish", s.port),
 		RegistryMirrors: s.mirrors, Expose: s.expose, Namespaces: s.groups,
-		Baseline: ifGiven(c, "baseline", s.baseline),
+		Baseline: ifGiven(c, "baseline", s.baseline), PublishOnAllNodes: ifGiven(c, "publish-on-all-nodes", s.allNodes),
 	}
 }
 

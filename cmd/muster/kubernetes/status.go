@@ -60,7 +60,11 @@ func statusCommand() *cobra.Command {
 func printSummary(out *output.Printer, st spec.Status) {
 	server := cmp.Or(st.Server, "-")
 	if port := st.Cluster.PublishedPort; port != 0 {
-		server += fmt.Sprintf(", and port %d of every node", port)
+		nodes := "the control plane's nodes"
+		if st.Cluster.PublishOnAllNodes {
+			nodes = "every node"
+		}
+		server += fmt.Sprintf(", and port %d of %s", port, nodes)
 	}
 	rows := [][]string{
 		{"Name:", st.Cluster.Name}, {"State:", string(st.State)}, {"Version:", cmp.Or(st.Version, "-")},

@@ -36,7 +36,9 @@ services:
     entrypoint: [httpd, -f]
     command: [-p, "8000", -h, /www]
     links: ["Main_DB:postgres"]
-    ports: ["8080:8000", "127.0.0.1:8081:8000"]
+    ports:
+      - {published: 8080, target: 8000, x-muster: {nodes: all}}
+      - {host_ip: 127.0.0.1, published: 8081, target: 8000, x-muster: {nodes: pools}}
     volumes: ["./www:/www:ro", "./app.json:/app.json:ro", "shared:/shared:ro"]
     secrets: [password]
     depends_on: {migrate: {condition: service_completed_successfully}}

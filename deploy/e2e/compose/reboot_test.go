@@ -17,7 +17,7 @@ services:
   web:
     image: box
     init: true
-    ports: ["8080:80"]
+    ports: [{published: 8080, target: 80, x-muster: {nodes: all}}]
     deploy: {placement: {constraints: [node.hostname == shop-a]}}
     command: [sh, -c, 'echo -n a >>/tmp/runs; exec httpd -f -h /tmp']
 `

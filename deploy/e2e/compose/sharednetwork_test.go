@@ -20,7 +20,8 @@ func TestComposeServiceFollowsSharedNetwork(t *testing.T) {
 	p := e2e.NewComposeProject(t)
 	compose := func(line string) []string { return append([]string{"compose", "-f", p.File}, strings.Fields(line)...) }
 	write := func(node string, vpn, app int) {
-		p.Write(fmt.Sprintf(`vpn: {<<: *box, ports: ["8080:80"], environment: [V=%d], `+
+		p.Write(fmt.Sprintf(`vpn: {<<: *box, environment: [V=%d], `+
+			`ports: [{published: 8080, target: 80, x-muster: {nodes: all}}], `+
 			`deploy: {placement: {constraints: [node.hostname == %s]}}}, `+
 			`app: {<<: *box, network_mode: "service:vpn", restart: "no", init: true, command: httpd -f -h /etc, `+
 			`environment: [V=%d]}`, vpn, node, app), "")

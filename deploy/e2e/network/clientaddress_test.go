@@ -87,8 +87,8 @@ func TestPublishedPortsPassOnTheClientAddress_Long(t *testing.T) {
   publish: [{port: 25, nodes: instances}, {port: 25, protocol: udp, nodes: instances}]`
 	local.CLI("service", "run", peerService(t, bridged))
 	local.CLI("service", "run", peerService(t, `id: /host, portDefinitions: [{name: peer, port: 26, protocol: "udp,tcp"}],
-  publish: [{port: 26}, {port: 26, protocol: udp},
-    {port: 27, targetPort: 26, clientAddress: proxy-v1}, {port: 28, targetPort: 26, clientAddress: hide}]`))
+  publish: [{port: 26, nodes: all}, {port: 26, protocol: udp, nodes: all},
+    {port: 27, targetPort: 26, clientAddress: proxy-v1, nodes: all}, {port: 28, targetPort: 26, clientAddress: hide}]`))
 	const preserved = e2e.InternetGateway + " query"
 	awaitPeer(t, local.Address+":25", preserved, "tcp", "udp")
 	awaitPeer(t, local.Address+":26", preserved, "tcp", "udp")
@@ -99,7 +99,7 @@ func TestPublishedPortsPassOnTheClientAddress_Long(t *testing.T) {
 	// A mail port refuses the clients that its server would see with a private address.
 	local.CLI("service", "run", peerService(t, `id: /mail, networks: [{mode: container, name: muster}],
   container: {portMappings: [{name: peer, containerPort: 587}]}, expose: [{listen: 2587, port: peer}],
-  publish: [{port: 587}, {port: 1587, targetPort: 587, clientAddress: hide}]`))
+  publish: [{port: 587, nodes: all}, {port: 1587, targetPort: 587, clientAddress: hide, nodes: all}]`))
 	e2e.NoError(t, errors.Join(hosts.SetLinkUp("wan", "2001:db8::254/64"),
 		local.Do(func() error { return hosts.SetLinkUp("eth0", "2001:db8::1/64") })))
 	awaitPeer(t, local.Address+":587", preserved, "tcp")

@@ -14,7 +14,8 @@ import (
 	"muster/deploy/e2e"
 )
 
-const tcpEchoService = `{id: /echo, cpus: 0.1, mem: 64, constraints: [[hostname, IS, node1]], publish: [{port: 7}],
+const tcpEchoService = `{id: /echo, cpus: 0.1, mem: 64, constraints: [[hostname, IS, node1]],
+  publish: [{port: 7, nodes: all}],
   networks: [{mode: container, name: muster}], args: [python3, -c, "import socketserver as s;
     s.ThreadingTCPServer(('', 7), lambda c, *_: [c.send(b) for b in iter(lambda: c.recv(1), b'')]).serve_forever()"]}`
 

@@ -101,7 +101,7 @@ func TestWorkersWithPartialMaps_Long(t *testing.T) {
 		return p
 	}
 	front, api := member("front", "a", store), member("api", "a", depot)
-	front.hostPort, api.fields["publish"] = 31005, []e2e.Object{{"port": 8600, "targetPort": 8080}}
+	front.hostPort, api.fields["publish"] = 31005, []e2e.Object{{"port": 8600, "targetPort": 8080, "nodes": "all"}}
 	deployPeers(c, "1", vault, front, api, member("db", "b", c.Cloud))
 	_, err = front.reach("api:8080")
 	e2e.NoError(t, err)
@@ -148,8 +148,11 @@ func TestUnusedPublishedPortWorksWithoutAVoter_Long(t *testing.T) {
 	const echo = `perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(LocalPort => 8080, Proto => "udp"); ` +
 		`$s->send($d) while $s->recv($d, 99)'`
 	deployPeers(c, "1", peer{name: "web", at: depot, container: true, port: 8080, fields: e2e.Object{
-		"cmd":     echo + ` & exec perl -e "$PROGRAM"`,
-		"publish": []e2e.Object{{"port": 8600, "targetPort": 8080}, {"port": 8600, "targetPort": 8080, "protocol": "udp"}},
+		"cmd": echo + ` & exec perl -e "$PROGRAM"`,
+		"publish": []e2e.Object{
+			{"port": 8600, "targetPort": 8080, "nodes": "pools"},
+			{"port": 8600, "targetPort": 8080, "nodes": "pools", "protocol": "udp"},
+		},
 	}})
 	for _, l := range []*e2e.Site{till, store} {
 		e2e.Await(t, "the instance in the map of "+l.Name, func() bool {

@@ -10,6 +10,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
+	"muster/offers/extension/pool"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -30,6 +31,7 @@ func (b *Schedulers) exposureEnvironment() exposure.Environment {
 		IngressPorts: []uint16{uint16(b.cfg.Settings.IngressHTTPPort), uint16(b.cfg.Settings.IngressHTTPSPort)},
 	}
 	entries, tenants := b.storedEntries(services.Store), b.policy().Directory()
+	env.GroupPools = func(group string) pool.Selector { return tenants.Rules(group, group+"/_").Pools }
 	env.TenantPorts = sync.OnceValue(func() map[uint64]bool { return services.TenantHostPorts(entries, tenants) })
 	for _, d := range services.NetworkDefinitions(entries) {
 		env.Claims.Add("the muster service "+d.ID, d.Published, d.Routes)
@@ -39,9 +41,10 @@ func (b *Schedulers) exposureEnvironment() exposure.Environment {
 	}
 	m, _ := b.cfg.Network.Map()
 	for id, n := range m.Nodes {
-		var labels map[string]string
-		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(string(id)).GetAssignment().GetLabels() })
-		machine, ok := exposureMachine(n, labels[b.cfg.IngressLabel])
+		var assigned *registry.Assignment
+		b.cfg.Terms.Read(func(s *registry.State) { assigned = s.Member(string(id)).GetAssignment() })
+		machine, ok := exposureMachine(n, assigned.GetLabels()[b.cfg.IngressLabel])
+		machine.Pool = assigned.GetPool()
 		if ok && !b.cfg.Peers.Unresponsive(identity.PeerID(id)) {
 			env.Machines = append(env.Machines, machine)
 		}

@@ -12,11 +12,12 @@ import (
 // any port number is allowed, and any number of instances can share it.
 type Published struct {
 	Port       int    `json:"port"`
-	TargetPort int    `json:"targetPort,omitempty"`                 // port of the service; 0 means the same as Port
-	Protocol   string `json:"protocol,omitempty" enum:"tcp udp"`    // empty for tcp
-	Address    string `json:"address,omitempty"`                    // IP address to listen on; empty for all
-	Nodes      string `json:"nodes,omitempty" enum:"all instances"` // empty for all
+	TargetPort int    `json:"targetPort,omitempty"`              // port of the service; 0 means the same as Port
+	Protocol   string `json:"protocol,omitempty" enum:"tcp udp"` // empty for tcp
+	Address    string `json:"address,omitempty"`                 // IP address to listen on; empty for all
 
+	// Nodes selects the nodes that open the port. Empty means those on which the service may run.
+	Nodes string `json:"nodes,omitempty" enum:"all pools instances" since:"8=pools"`
 	// ClientAddress selects how the service learns a client's address. Empty means preserve.
 	ClientAddress string `json:"clientAddress,omitempty" enum:"preserve hide proxy-v1 proxy-v2"`
 	// EndPort makes the entry a range from Port to EndPort. Only the kernel forwards it, to the same ports.
@@ -30,8 +31,12 @@ const (
 	FirstRangePort = 1024     // a range would take a system port while its server restarts
 )
 
-// InstanceNodes is the value of Published.Nodes that opens a port only on the nodes that run an instance.
-const InstanceNodes = "instances"
+// The values of Published.Nodes.
+const (
+	AllNodes      = "all"       // also those that run no tasks
+	PoolNodes     = "pools"     // those in the service's pools, whatever its constraints
+	InstanceNodes = "instances" // only those that run an instance
+)
 
 // The values of Published.ClientAddress.
 const (

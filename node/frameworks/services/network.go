@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/netmap/route"
 )
 
@@ -20,6 +21,7 @@ type NetworkDefinition struct {
 	Routes    []route.Route
 	Ports     []DeclaredPort
 	Published []route.Published
+	Selectors map[string]placement.Selector // those of Published, by key
 	Aliases   []string
 	FailOpen  bool
 	Locality  string
@@ -84,7 +86,8 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 		d.AllowFrom = []string{d.ID}
 	case r.App != nil:
 		d.AllowFrom, d.Routes, d.Locality = r.App.AllowFrom, routes(r.App), r.App.Locality
-		d.Published, d.Aliases, d.FailOpen = publishedPorts(r.App), r.App.Aliases, r.App.FailOpen
+		d.Published, d.Selectors = publishedPorts(r.App), portSelectors(r.App)
+		d.Aliases, d.FailOpen = r.App.Aliases, r.App.FailOpen
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}

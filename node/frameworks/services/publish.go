@@ -8,8 +8,19 @@ import (
 	"slices"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/netmap/route"
 )
+
+// portSelectors returns the selectors of a service's published ports, by key.
+func portSelectors(a *definition.App) (all map[string]placement.Selector) {
+	for _, p := range a.Publish {
+		if s, found := placement.PortSelector(a, p); found {
+			setKey(&all, s.Key(), s)
+		}
+	}
+	return all
+}
 
 func publishedPorts(a *definition.App) (out []route.Published) {
 	for _, p := range a.Publish {
@@ -17,6 +28,9 @@ func publishedPorts(a *definition.App) (out []route.Published) {
 		port := route.Published{
 			Address: address, Port: uint16(p.Port), Target: uint16(cmp.Or(p.TargetPort, p.Port)),
 			UDP: p.Protocol == "udp", Local: p.Nodes == definition.InstanceNodes, End: uint16(p.EndPort),
+		}
+		if s, found := placement.PortSelector(a, p); found {
+			port.Selector = s.Key()
 		}
 		switch p.ClientAddress {
 		case "": // a container in several networks may route its replies through another one

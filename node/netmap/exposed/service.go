@@ -27,6 +27,9 @@ type Service struct {
 	Certificates map[string]string `json:"certificates,omitempty"` // PEM chain and private key, by host
 	Endpoints    []Endpoint        `json:"endpoints,omitempty"`
 
+	// Pools limits Published to the nodes of these pools, and those with a pod. If it is empty, all nodes are used.
+	Pools []string `json:"pools,omitempty" since:"8,optional"`
+
 	ClasslessIngresses []string `json:"classlessIngresses,omitempty"` // UIDs of the served Ingresses without a class
 
 	// Path is set in a record that lists all pods of a group's namespace, so that allowFrom can admit them.

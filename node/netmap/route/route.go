@@ -59,6 +59,9 @@ type Published struct {
 	UDP     bool       `json:"udp,omitempty"`
 	Local   bool       `json:"local,omitempty"` // a node forwards only to its own instances
 
+	// Selector limits the port to the nodes that list it in netmap.Node.Selectors, and those with an instance. If it is
+	// empty, Local decides. A node of 0.7.0 ignores it.
+	Selector string `json:"selector,omitempty" since:"8,optional"`
 	// End is the last port of a range that starts at Port, or 0. A range is Local, and its targets are the same ports.
 	End uint16 `json:"end,omitempty"`
 

@@ -3,6 +3,7 @@ package backends
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -22,6 +23,20 @@ type Catalog struct {
 	Kubernetes  []exposed.Service
 	Groups      tenant.Groups
 	Grants      acl.Grants
+}
+
+// Selectors returns the selectors of all published ports, by key.
+func (in Catalog) Selectors() map[string]placement.Selector {
+	all := map[string]placement.Selector{}
+	for _, d := range in.Definitions {
+		maps.Copy(all, d.Selectors)
+	}
+	for _, k := range in.Kubernetes {
+		if s, found := kubernetesSelector(k); found {
+			all[s.Key()] = s
+		}
+	}
+	return all
 }
 
 // declaredServices returns the services that exist even without tasks, by name. They have no VIPs and no backends.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"muster/node/frameworks/placement"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
@@ -27,7 +28,17 @@ func addKubernetes(all map[string]*netmap.Service, kubernetes []exposed.Service)
 			Published: slices.DeleteFunc(slices.Clone(k.Published), func(p route.Published) bool { return claims.PortOwner(p) != "" }),
 			Routes:    slices.DeleteFunc(slices.Clone(k.Routes), claims.HasRoute),
 		}
+		if s, found := kubernetesSelector(k); found {
+			for i := range all[k.Name].Published {
+				all[k.Name].Published[i].Selector = s.Key()
+			}
+		}
 	}
+}
+
+// kubernetesSelector returns false if a Service has no ports, or opens them on all nodes.
+func kubernetesSelector(k exposed.Service) (placement.Selector, bool) {
+	return placement.Selector{Pools: k.Pools}, len(k.Pools) > 0 && len(k.Published) > 0
 }
 
 // setPods replaces the endpoints of all Kubernetes Services.

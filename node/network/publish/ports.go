@@ -59,7 +59,9 @@ func publishedPorts(m *netmap.Map) map[socketKey]target {
 			if p.Port == dnsPort && len(s.Backends) == 0 { // mayOpenDNSPort cannot be decided yet
 				continue
 			}
-			if t := newTarget(m, s, p); !m.IsClosedPort(p.Port) && (t.vip.IsValid() || len(t.running) > 0) {
+			t := newTarget(m, s, p)
+			relays := t.vip.IsValid() && m.MatchesSelector(p.Selector)
+			if !m.IsClosedPort(p.Port) && (relays || len(t.running) > 0) {
 				wanted[socketKey{p.Address, p.Port, p.UDP}] = t
 			}
 		}

@@ -23,7 +23,8 @@ type kind uint8
 
 // The comments give the meaning of Topic.of, and the content.
 const (
-	everywhere    kind = iota // the common entries, the voters, and services with literal VIPs or published ports
+	everywhere    kind = iota // the common entries, the voters, and services with literal VIPs or ports on all nodes
+	bySelector                // the selector of a published port: the services that have such a port
 	ingressNodes              // the nodes that run the ingress
 	byKey                     // a netmap.Key: the nodes and workloads that it names
 	byMachine                 // an address: the site's nodes that have it

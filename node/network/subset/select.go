@@ -74,6 +74,7 @@ func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) 
 		return Selection{}, false
 	}
 	s.addCommon()
+	s.addPublished()
 	preferWhole := len(s.entries) > maxCommonEntries
 	s.addSite()
 	s.addLocalTasks()
@@ -188,6 +189,17 @@ func (s *selector) addCommon() {
 		// A published port must work without a voter. A packet to a literal VIP would trigger no request, because it
 		// does not reach the tunnel.
 		s.addService(w)
+	}
+}
+
+// addPublished adds the services whose ports are open on some nodes, including this one.
+func (s *selector) addPublished() {
+	for _, n := range s.read(keyTopic(netmap.NodeKey(s.self))).nodes.Items() {
+		for _, key := range n.Selectors {
+			for _, w := range s.read(Topic{kind: bySelector, of: key}).workloads.Items() {
+				s.addService(w)
+			}
+		}
 	}
 }
 

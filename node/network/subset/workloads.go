@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"muster/node/netmap"
-	"muster/node/netmap/route"
 	"muster/node/network/replica"
 	"muster/node/network/sets"
 )
@@ -142,8 +141,17 @@ func (x *Index) listNames(w *workload) {
 	for _, k := range keys {
 		x.edit(keyTopic(k)).addWorkload(w)
 	}
-	if w.isLiteral() || slices.ContainsFunc(w.Published, func(p route.Published) bool { return !p.Local }) {
+	if w.isLiteral() {
 		x.edit(Topic{kind: everywhere}).addWorkload(w)
+	}
+	for _, p := range w.Published {
+		switch {
+		case p.Local: // see addLocalTasks
+		case p.Selector != "":
+			x.edit(Topic{kind: bySelector, of: p.Selector}).addWorkload(w)
+		default:
+			x.edit(Topic{kind: everywhere}).addWorkload(w)
+		}
 	}
 	for _, name := range append(w.AliasNames(), w.name) {
 		x.edit(Topic{kind: inDomain, of: parentDomain(name)}).addWorkload(w)

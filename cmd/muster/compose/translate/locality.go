@@ -9,7 +9,7 @@ import (
 
 func isSharedLoopback(p definition.Published) bool {
 	address, err := netip.ParseAddr(p.Address)
-	return err == nil && address.IsLoopback() && p.Nodes != definition.InstanceNodes
+	return err == nil && address.IsLoopback() && p.Nodes == ""
 }
 
 // keepClientsLocal stops the clients of global services from reaching another node's data. All definitions must be

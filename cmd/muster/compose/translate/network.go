@@ -193,14 +193,14 @@ func (s *service) takePorts(container map[string]any) {
 		if p.Protocol = cmp.Or(strings.ToLower(p.Protocol), "tcp"); p.Protocol != "tcp" && p.Protocol != "udp" {
 			continue // reported as unused
 		}
-		end, mapping := s.takeEndPort(p), map[string]any{}
-		if end == 0 {
+		x, mapping := s.takePortExtension(p), map[string]any{}
+		if x.end == 0 {
 			mapping = declare(int(p.Target), p.Protocol)
 		}
 		if name := take(&p.Name); name != "" {
 			mapping["name"] = name
 		}
-		s.takePort(p, end, mapping)
+		s.takePort(p, x, mapping)
 	}
 	// All ports are reachable within the cluster, but ingress routes can refer only to declared ports.
 	for _, text := range take(&s.config.Expose) {
@@ -221,18 +221,23 @@ func (s *service) takePorts(container map[string]any) {
 	}
 }
 
-func (s *service) takePort(p *types.ServicePortConfig, end int, mapping map[string]any) {
+func (s *service) takePort(p *types.ServicePortConfig, x portExtension, mapping map[string]any) {
 	take(&p.AppProtocol)                                // only a hint
 	first, _, _ := strings.Cut(take(&p.Published), "-") // of a range, any one port may be used
 	port, err := strconv.Atoi(cmp.Or(first, "0"))
-	out := definition.Published{Port: port, TargetPort: int(take(&p.Target)), Protocol: take(&p.Protocol), EndPort: end}
+	out := definition.Published{Port: port, TargetPort: int(take(&p.Target)), Protocol: take(&p.Protocol), EndPort: x.end}
 	if ip, err := netip.ParseAddr(p.HostIP); err == nil && ip.IsUnspecified() {
 		take(&p.HostIP)
 	}
-	if out.Address = take(&p.HostIP); take(&p.Mode) == "host" || s.extra["allowFrom"] != nil || end != 0 {
+	out.Address = take(&p.HostIP)
+	onHost, isMail := take(&p.Mode) == "host", port != 0 && route.IsMailPort(out.TargetPort)
+	if onHost || isMail || s.extra["allowFrom"] != nil || x.end != 0 {
 		out.Nodes = definition.InstanceNodes
-	} else if port != 0 && route.IsMailPort(out.TargetPort) {
-		out.Nodes = definition.InstanceNodes
+	}
+	out.Nodes = cmp.Or(x.nodes, out.Nodes)
+	if onHost && out.Nodes != definition.InstanceNodes {
+		s.failAt("ports", "x-muster.nodes: got %q, but `mode: host` opens a port only on the nodes with an instance: "+
+			"remove one of them", x.nodes)
 	}
 	switch {
 	case err != nil:
@@ -269,7 +274,7 @@ func (s *service) explainClientAddresses(a *definition.App) {
 		if preserves && p.Protocol != "udp" && (route.IsMailPort(p.Port) || route.IsMailPort(p.TargetPort)) {
 			s.warnAt("ports", "port %d refuses other machines unless they connect to a node that runs the service, "+
 				"which can see their addresses: otherwise %s", p.Port, reason)
-		} else if preserves && p.Nodes == "" && p.Address == "" && !s.global {
+		} else if preserves && p.Nodes != definition.InstanceNodes && p.Address == "" && !s.global {
 			s.noteAt("ports", "clients of other nodes arrive from a private address: if the service has rules for "+
 				"addresses, give its ports `mode: host`")
 		}

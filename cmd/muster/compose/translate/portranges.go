@@ -9,8 +9,11 @@ import (
 	"muster/node/frameworks/definition"
 )
 
-// EndPortField is the only field of x-muster in an entry of ports. It makes the entry a range.
-const EndPortField = "endPort"
+// The fields of x-muster in an entry of ports.
+const (
+	EndPortField = "endPort" // makes the entry a range
+	nodesField   = "nodes"   // see definition.Published
+)
 
 // minFoldedRange is the size from which foldPortRanges joins consecutive ports. Fewer ports are cheap as separate
 // entries, which also serve the node's own programs and the nodes without an instance.
@@ -53,13 +56,29 @@ func foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePort
 	return folded
 }
 
-// takeEndPort returns the last port of a range, or 0.
-func (s *service) takeEndPort(p *types.ServicePortConfig) int {
+// portExtension holds the fields of x-muster in an entry of ports.
+type portExtension struct {
+	end   int // the last port of a range, or 0
+	nodes string
+}
+
+func (s *service) takePortExtension(p *types.ServicePortConfig) (x portExtension) {
 	key := s.key + ".ports"
 	fields := s.takeExtension(key, p.Extensions)
-	end, ok := fields[EndPortField].(int)
-	if len(fields) > 0 && (!ok || len(fields) > 1 || p.Published == "") {
-		s.fail(join(key, extensionKey), "expected only %s with a port number, in an entry that has published", EndPortField)
+	valid := len(fields) == 0 || p.Published != ""
+	for name, value := range fields {
+		ok := false
+		switch name {
+		case EndPortField:
+			x.end, ok = value.(int)
+		case nodesField:
+			x.nodes, ok = value.(string)
+		}
+		valid = valid && ok
 	}
-	return end
+	if !valid {
+		s.fail(join(key, extensionKey), "expected only %s with a port number, or %s with all, pools or instances, "+
+			"in an entry that has published", EndPortField, nodesField)
+	}
+	return x
 }

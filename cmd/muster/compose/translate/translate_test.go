@@ -114,6 +114,10 @@ func TestServiceKeys(t *testing.T) {
 		`ports: ["80:8080", "127.0.0.1:53:53/udp", "[::]:80:8080"]`: {
 			"publish:[{port:80,protocol:tcp,targetPort:8080},{address:127.0.0.1,port:53,protocol:udp,targetPort:53}]",
 			"!warning"},
+		`ports: [{target: 80, published: 81, x-muster: {nodes: all}}]`:             {"nodes:all"},
+		`ports: [{target: 80, published: 81, x-muster: {nodes: all}, mode: host}]`: {"error services.web.ports", "remove one"},
+		`ports: [{target: 80, x-muster: {nodes: all}}]`:                            {"error services.web.ports.x-muster"},
+
 		`ports: ["80"]`:            {"{containerPort:80,hostPort:0,protocol:tcp}", "!publish"},
 		`ports: ["127.0.0.1::80"]`: {"port 80 is not published", "!hostPort"},
 		`ports: [{target: 80, published: 81, mode: host}]`:  {"nodes:instances"},

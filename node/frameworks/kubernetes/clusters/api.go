@@ -72,6 +72,7 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	}
 	def := spec.Change{MinNodes: request.MinNodes, AllMachines: request.AllMachines}.Apply(request.Cluster)
 	def.RegistryMirrors = request.RegistryMirrors // Apply drops empty URLs, which are invalid here
+	def.PublishOnAllNodes = request.PublishOnAllNodes
 	if request.MinNodes == nil && request.AllMachines == nil {
 		hosts, err := s.cfg.eligibleMachines(r.Context(), def)
 		if err != nil {

@@ -119,7 +119,11 @@ func (k Component) Service(c spec.Cluster) (*definition.App, error) {
 			service["env"] = object{PodSecurityVariable: "baseline"}
 		}
 		if c.PublishedPort != 0 {
-			service["publish"] = []object{{"port": c.PublishedPort, "targetPort": APIPort}}
+			port := object{"port": c.PublishedPort, "targetPort": APIPort}
+			if c.PublishOnAllNodes {
+				port["nodes"] = definition.AllNodes
+			}
+			service["publish"] = []object{port}
 		}
 	}
 	service["container"] = object{"docker": docker, "volumes": volumes, "portMappings": []object{}}

@@ -18,6 +18,7 @@ import (
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
+	"muster/offers/extension/pool"
 	"muster/offers/registry"
 )
 
@@ -43,10 +44,11 @@ func testEnvironment() Environment {
 		},
 		Claims: claims, IsOffered: func(port uint16) bool { return port == 31000 }, IngressPorts: []uint16{443},
 		Machines: []Machine{
-			{"gateway", netip.MustParseAddr("192.0.2.1"), true, true},
-			{"voter", netip.MustParseAddr("192.0.2.2"), false, true},
-			{"worker", netip.MustParseAddr("192.0.2.3"), true, false},
+			{"gateway", "", netip.MustParseAddr("192.0.2.1"), true, true},
+			{"voter", "", netip.MustParseAddr("192.0.2.2"), false, true},
+			{"worker", "", netip.MustParseAddr("192.0.2.3"), true, false},
 		},
+		GroupPools: func(string) pool.Selector { return nil },
 	}
 }
 

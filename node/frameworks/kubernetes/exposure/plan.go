@@ -12,6 +12,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
+	"muster/offers/extension/pool"
 )
 
 const maxAddresses = 16 // in the status of an object
@@ -25,6 +26,7 @@ type Environment struct {
 	Machines     []Machine
 
 	CheckGroup func(group, host string, port uint16) error // see placement.Policy.CheckExposure
+	GroupPools func(group string) pool.Selector            // the pools that a group may use
 
 	// ReservePorts keeps tenants from getting the ports until release is called. It returns the host ports that they
 	// have got before. Calls must not overlap.
@@ -34,6 +36,7 @@ type Environment struct {
 // Machine is a responsive node of the cluster network whose address is known to be its own.
 type Machine struct {
 	Agent   string
+	Pool    string
 	Address netip.Addr
 	Ingress bool
 	Trusted bool // it may receive the traffic of other nodes' pods

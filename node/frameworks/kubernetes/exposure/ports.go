@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
+	"muster/offers/extension/pool"
 )
 
 const (
@@ -99,9 +100,13 @@ func (p *plan) publish(r portRequest) {
 	}
 	isNodePort := exposed.IsNodePort(r.Port) &&
 		slices.ContainsFunc(s.Spec.Ports, func(port servicePort) bool { return port.NodePort == r.Port })
+	pools := p.podPools(s.Namespace)
 	switch owner, denied := p.Claims.PortOwner(r.Published), p.checkGroup(s.Namespace, "", r.Port); {
 	case denied != nil:
 		report(s.subject(), "port %d is closed: %v", r.Port, denied)
+	case len(pools) == 0:
+		report(s.subject(), "port %d is closed, because the namespace's group may use none of the cluster's pools: "+
+			"see `muster group set --pools`", r.Port)
 	case owner != "":
 		report(s.subject(), "port %d is closed, because %s uses it: choose another port", r.Port, owner)
 	case p.IsOffered(r.Port) && !isNodePort:
@@ -112,11 +117,28 @@ func (p *plan) publish(r portRequest) {
 	default:
 		record := p.record(s.Namespace, s.Name)
 		record.Published = append(record.Published, r.Published)
+		if !p.cluster.PublishOnAllNodes {
+			record.Pools = pools
+		}
 		p.Claims.Add("the Service "+record.Object, []route.Published{r.Published}, nil)
 		if exposed.IsNodePort(r.Port) && !r.held {
 			p.newNodePorts = append(p.newNodePorts, r.Published)
 		}
 	}
+}
+
+// podPools returns the pools in which the pods of a namespace may run. An empty result stands for none.
+func (p *plan) podPools(namespace string) []string {
+	names := func(s pool.Selector) []string { return strings.Split(s.String(), ",") } // names the default pool too
+	group, cluster := p.cluster.Namespaces[namespace], pool.Selector(p.cluster.Pools)
+	if group == "" {
+		return names(cluster)
+	}
+	allowed := p.GroupPools(group)
+	if cluster.Covers(allowed) {
+		return names(allowed)
+	}
+	return slices.DeleteFunc(names(cluster), func(name string) bool { return !allowed.Includes(name) })
 }
 
 func (p *plan) addLoadBalancerStatuses() {
@@ -147,15 +169,17 @@ func (p *plan) loadBalancerAddresses(s *service) []address {
 	if ip, err := netip.ParseAddr(s.Spec.LoadBalancerIP); err == nil {
 		return []address{{ip.Unmap().String(), proxyMode}}
 	}
-	return p.addresses(proxyMode, func(m Machine) bool {
-		switch {
-		case needsIngressPort && m.Ingress:
-			return false
-		case s.isLocal():
-			return slices.ContainsFunc(record.Endpoints, func(e exposed.Endpoint) bool { return e.Agent == m.Agent && !e.Draining })
-		}
-		return m.Trusted
-	})
+	hasPod := func(m Machine) bool {
+		return slices.ContainsFunc(record.Endpoints, func(e exposed.Endpoint) bool { return e.Agent == m.Agent && !e.Draining })
+	}
+	relays := func(m Machine) bool {
+		return m.Trusted && (len(record.Pools) == 0 || (m.Agent != "" && pool.Selector(record.Pools).Includes(m.Pool)))
+	}
+	serves := relays
+	if s.isLocal() || !slices.ContainsFunc(p.Machines, relays) {
+		serves = hasPod
+	}
+	return p.addresses(proxyMode, func(m Machine) bool { return serves(m) && !(needsIngressPort && m.Ingress) })
 }
 
 func (m Machine) servesIngress() bool { return m.Ingress && m.Trusted }

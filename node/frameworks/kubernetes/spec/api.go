@@ -16,6 +16,8 @@ type CreateRequest struct {
 	Cluster
 	MinNodes    *int  `json:"minNodes,omitempty"`
 	AllMachines *bool `json:"allMachines,omitempty"`
+
+	PublishOnAllNodes bool `json:"publishOnAllNodes,omitempty" since:"8"` // omitted, because 0.7.0 rejects unknown fields
 }
 
 // Change is the body of PATCH on a cluster. A nil field keeps its value.
@@ -30,6 +32,8 @@ type Change struct {
 	Expose     []string          `json:"expose,omitempty"`
 	Namespaces map[string]string `json:"namespaces,omitempty"` // an empty group removes the namespace from its group
 	Baseline   *bool             `json:"baseline,omitempty"`
+
+	PublishOnAllNodes *bool `json:"publishOnAllNodes,omitempty" since:"8"`
 }
 
 // Apply returns c with the change. It does not validate the result.
@@ -41,6 +45,7 @@ func (change Change) Apply(c Cluster) Cluster {
 	assign(&c.AllMachines, change.AllMachines)
 	assign(&c.NodeIdleSeconds, change.NodeIdleSeconds)
 	assign(&c.PublishedPort, change.PublishedPort)
+	assign(&c.PublishOnAllNodes, change.PublishOnAllNodes)
 	assign(&c.Baseline, change.Baseline)
 	c.RegistryMirrors = merge(c.RegistryMirrors, change.RegistryMirrors)
 	if len(change.Namespaces) > 0 {

@@ -17,7 +17,11 @@ type Cluster struct {
 
 	ServiceCIDR string `json:"serviceCIDR"` // range of the ClusterIP addresses
 
-	PublishedPort int `json:"publishedPort,omitempty"` // port on every muster node that forwards to the API server
+	PublishedPort int `json:"publishedPort,omitempty"` // port of muster nodes that forwards to the API server
+
+	// PublishOnAllNodes opens PublishedPort and the ports of Services on all muster nodes. Otherwise they open only where
+	// the API server or the pods may run.
+	PublishOnAllNodes bool `json:"publishOnAllNodes" since:"8,optional"`
 
 	// Expose lists the kinds of objects that are reachable from outside the cluster.
 	Expose []string `json:"expose,omitempty"`

@@ -100,6 +100,7 @@ func TestLimitedUserCannotEscalate(t *testing.T) {
 		plain + `"portDefinitions":[{"port":0,"labels":{"VIP_0":"/bank/web:80"}}]`: "VIP",
 		port + `"expose":[{"host":"b.example","path":"/login"}]`:                   "used outside",
 		port + `"expose":[{"listen":22}]`:                                          "system port",
+		port + `"publish":[{"port":8080,"nodes":"all"}]`:                           "publish.nodes",
 		port + `"publish":[{"port":5050}]`:                                         "system port",
 	} {
 		expect(t, api, exchange{"PUT /v2/apps/shop/x", "{" + fields + "}", 403, want})

@@ -28,10 +28,7 @@ func publishedAddresses(a *definition.App, tasks []Task) (all []PublishedAddress
 	}
 
 	for _, p := range a.Publish {
-		out := PublishedAddress{At: []string{p.String()}, TargetPort: cmp.Or(p.TargetPort, p.Port), Nodes: "every node"}
-		if p.Nodes == definition.InstanceNodes {
-			out.Nodes = "the nodes with an instance"
-		}
+		out := PublishedAddress{At: []string{p.String()}, TargetPort: cmp.Or(p.TargetPort, p.Port), Nodes: describeNodes(a, p)}
 
 		ip, err := netip.ParseAddr(p.Address)
 		onAllAddresses := err != nil || ip.IsUnspecified()
@@ -43,8 +40,23 @@ func publishedAddresses(a *definition.App, tasks []Task) (all []PublishedAddress
 			}
 		} else if !onAllAddresses && !ip.IsLoopback() {
 			out.Nodes = "the node with that address"
+			if p.Nodes != definition.AllNodes {
+				out.Nodes += ", if that is one of " + describeNodes(a, p)
+			}
 		}
 		all = append(all, out)
 	}
 	return all
+}
+
+func describeNodes(a *definition.App, p definition.Published) string {
+	switch {
+	case p.Nodes == definition.AllNodes:
+		return "every node"
+	case p.Nodes == definition.InstanceNodes:
+		return "the nodes with an instance"
+	case p.Nodes == definition.PoolNodes || len(a.Constraints) == 0:
+		return "the nodes of the service's pools"
+	}
+	return "the nodes where the service may run"
 }

@@ -337,7 +337,7 @@ services:
     mem: 64
     networks: [{mode: container, name: muster}]
     omitHostVariables: true
-    publish: [{port: 8081, protocol: tcp, targetPort: 80}]
+    publish: [{nodes: all, port: 8081, protocol: tcp, targetPort: 80}]
     resourceLimits: {cpus: unlimited, mem: unlimited}
     role: "*"
     taskKillGracePeriodSeconds: 10
@@ -701,7 +701,7 @@ service versions:
       mem: 64
       networks: [{mode: container, name: muster}]
       omitHostVariables: true
-      publish: [{port: 8081, protocol: tcp, targetPort: 80}]
+      publish: [{nodes: all, port: 8081, protocol: tcp, targetPort: 80}]
       resourceLimits: {cpus: unlimited, mem: unlimited}
       role: "*"
       taskKillGracePeriodSeconds: 10

@@ -403,7 +403,7 @@ services:
     mem: 64
     networks: [{mode: container, name: muster}]
     omitHostVariables: true
-    publish: [{port: 8081, protocol: tcp, targetPort: 80}]
+    publish: [{nodes: all, port: 8081, protocol: tcp, targetPort: 80}]
     resourceLimits: {cpus: unlimited, mem: unlimited}
     role: "*"
     taskKillGracePeriodSeconds: 10
@@ -820,7 +820,7 @@ service versions:
       mem: 64
       networks: [{mode: container, name: muster}]
       omitHostVariables: true
-      publish: [{port: 8081, protocol: tcp, targetPort: 80}]
+      publish: [{nodes: all, port: 8081, protocol: tcp, targetPort: 80}]
       resourceLimits: {cpus: unlimited, mem: unlimited}
       role: "*"
       taskKillGracePeriodSeconds: 10
@@ -1591,6 +1591,7 @@ kubernetes:
     name: kubernetes
     nodeIdleSeconds: 300
     nodeImage: "box:1"
+    publishOnAllNodes: true
     role: kubernetes
     serviceCIDR: "10.96.0.0/16"
 
