@@ -91,5 +91,6 @@ var Entries = []Entry{
 	{DockerRules, Network | Nftables, remedyDocker},
 	{DockerLegacyRules, Network | Poll | FastPoll, remedyDocker},
 	// muster changes no other firewall. The check only decides how ports are forwarded; the node's status has the remedies.
-	{Name: Firewall, Events: Nftables | Poll},
+	// Legacy iptables reports no changes.
+	{Name: Firewall, Events: Nftables | Poll | FastPoll},
 }

@@ -17,7 +17,7 @@ type ClusterNetwork struct {
 	NoPublishedPorts bool `key:"no_published_ports" help:"do not open the published ports of services on this node"`
 	PublishSSHPort   bool `key:"allow_published_ssh_port" help:"allow services to publish port 22 on this node, unless another process such as sshd uses it"`
 
-	PortForwarding string `key:"port_forwarding" enum:"relay kernel auto" default:"auto" help:"how published ports reach this node's instances: relay, kernel (bypasses input firewall rules), or auto (kernel unless a firewall drops by default)"`
+	PortForwarding string `key:"port_forwarding" enum:"relay kernel auto" default:"auto" help:"how published ports reach this node's instances: relay, kernel (bypasses input firewall rules), or auto (kernel unless a firewall can drop packets)"`
 	ContainerIPv6  bool   `key:"container_ipv6" default:"true" help:"give containers IPv6 if the machine has it"`
 
 	DockerUserRules bool `key:"docker_user_rules" default:"true" help:"keep rules in the iptables chain DOCKER-USER, so that Docker's firewall does not drop the packets of tasks"`

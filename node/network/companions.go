@@ -83,7 +83,7 @@ func forwarderConfig(cfg config.Config) publish.Config {
 	}
 	return publish.Config{
 		Dir: cfg.ClusterNetworkDir(), Reserved: reserved, IPv6: cfg.ContainerIPv6,
-		Kernel: cfg.PortForwarding != config.ForwardByRelay, YieldToFirewall: cfg.PortForwarding == config.NetworkAuto,
+		Kernel: cfg.PortForwarding != config.ForwardByRelay, YieldToFirewall: cfg.PortForwarding != config.ForwardInKernel,
 	}
 }
 

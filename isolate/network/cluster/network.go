@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate/network/bridge"
+	"muster/isolate/network/firewall"
 	"muster/isolate/network/nft"
 	"muster/isolate/runc/state"
 )
@@ -43,9 +44,9 @@ type Network struct {
 	knownVIPs   map[netip.Addr]bool
 	knewAllVIPs bool
 
-	forwarded  forwards // as of the last deleteForwardedFlows
-	firewalled *bool    // the result of hasFirewall; nil if no Forward needs it
-	ipv6       ipv6State
+	forwarded forwards           // as of the last deleteForwardedFlows
+	firewall  *firewall.Incoming // nil if no Forward needs it
+	ipv6      ipv6State
 
 	mu           sync.Mutex
 	status       Status
@@ -203,7 +204,7 @@ func (n *Network) apply(status *Status) error {
 	if err := n.configureDevice(link, m, clashes); err != nil {
 		return errors.Join(err, ipv6Err)
 	}
-	status.Firewalled, status.Provisional = n.firewalled != nil && *n.firewalled, n.ipv6.listeners.pending()
+	status.Firewalled, status.Provisional = n.isFirewalled(), n.ipv6.listeners.pending()
 	n.configured = true
 	status.Address, status.VIPs, status.PortsOnly = spec.Address, len(spec.VIPs), local.cgroupLevel == 0
 	usable := slices.DeleteFunc(slices.Clone(spec.Blocks), func(p netip.Prefix) bool {

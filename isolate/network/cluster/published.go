@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,16 +8,13 @@ import (
 	"reflect"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/conntrack"
-	"muster/isolate/network/firewall"
 	"muster/isolate/network/nft"
-	"muster/isolate/reconcile"
 )
 
 // Forward is a published port that the kernel translates to the node's own instances, for clients on other machines. It
@@ -32,7 +28,9 @@ type Forward struct {
 	Running  []netip.AddrPort // those that keep their UDP flows, including Backends
 
 	Remote           bool // other nodes have instances, to which the forwarder may relay UDP flows
-	YieldsToFirewall bool // leave the port to the forwarder if a firewall drops by default
+	YieldsToFirewall bool // the machine's input rules must apply; see allowedForwards
+
+	needsAdmission bool // translate only the clients in admittedSet
 }
 
 func (f Forward) last() uint16 { return max(f.Number, f.End) }
@@ -43,8 +41,6 @@ const (
 
 	forwardPortsChain    = "forward_ports"
 	acceptPublishedChain = "accept_published"
-
-	firewallTimeout = 2 * time.Second
 )
 
 // MarkForwarder lets a Forward take the connections of a listening socket. The caller needs CAP_NET_ADMIN.
@@ -66,43 +62,6 @@ var (
 		return probe.Supports(nft.Filter("probe", nftables.ChainHookPrerouting, nft.PriorityFilter, toForwarder))
 	})
 )
-
-// allowedForwards returns the Forwards of the Spec that the machine permits.
-func (n *Network) allowedForwards() []Forward {
-	if len(n.spec.Forwards) == 0 || !canFindSockets() {
-		return nil
-	}
-	if n.firewalled == nil && slices.ContainsFunc(n.spec.Forwards, yieldsToFirewall) {
-		n.firewalled = new(hasFirewall())
-	}
-	if n.firewalled != nil && *n.firewalled {
-		return slices.DeleteFunc(slices.Clone(n.spec.Forwards), yieldsToFirewall)
-	}
-	return n.spec.Forwards
-}
-
-func yieldsToFirewall(f Forward) bool { return f.YieldsToFirewall }
-
-func hasFirewall() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), firewallTimeout)
-	defer cancel()
-	filters, err := firewall.FiltersIncoming(ctx)
-	return filters || err != nil // the node's status reports a firewall that cannot be read
-}
-
-// checkFirewall adapts the Forwards to a firewall that has started or stopped.
-func (n *Network) checkFirewall(reconcile.Fix) error {
-	n.applyMu.Lock()
-	defer n.applyMu.Unlock()
-	before := n.firewalled
-	if n.firewalled = nil; before == nil || !slices.ContainsFunc(n.spec.Forwards, yieldsToFirewall) {
-		return nil
-	}
-	if n.firewalled = new(hasFirewall()); *n.firewalled == *before {
-		return nil
-	}
-	return n.applyAndRecord()
-}
 
 // checkRanges returns an error if the kernel cannot serve a range. Other ports still work through the forwarder.
 func (s Spec) checkRanges() error {
@@ -158,7 +117,7 @@ func (l layout) publishedChains(all forwards) []nft.Chain {
 	var arriving, ranges, singles, accepted []nft.Rule
 	for _, f := range all {
 		if f.End != 0 {
-			ranges = append(ranges, l.translateToBackends(f)...)
+			ranges = append(ranges, l.translateRange(f)...)
 		} else {
 			singles = append(singles, l.translateToBackends(f)...)
 		}
@@ -179,6 +138,7 @@ func (l layout) publishedChains(all forwards) []nft.Chain {
 		}
 	}
 	return []nft.Chain{
+		l.admissionChain(all),
 		{Name: acceptPublishedChain, Rules: accepted},
 		{Name: forwardPortsChain, Rules: append(ranges, singles...)},
 		// The host ports of containers take precedence, so this chain runs after the bridge's.
@@ -212,6 +172,19 @@ func (l layout) matchBackend(f Forward, b netip.AddrPort) nft.Rule {
 	return l.matchPorts(f.Protocol, b.Addr(), b.Port(), 0)
 }
 
+// translateRange returns the rules of a range. The node's containers need no admission, because muster's own rules
+// decide what they reach.
+func (l layout) translateRange(f Forward) (rules []nft.Rule) {
+	if f.needsAdmission {
+		direct := f
+		direct.needsAdmission = false
+		for _, rule := range l.translateToBackends(direct) {
+			rules = append(rules, nft.All(fromCluster, rule))
+		}
+	}
+	return append(rules, l.translateToBackends(f)...)
+}
+
 // translateToBackends returns rules that choose each backend with the same probability.
 func (l layout) translateToBackends(f Forward) (rules []nft.Rule) {
 	for i, b := range f.Backends {
@@ -219,6 +192,9 @@ func (l layout) translateToBackends(f Forward) (rules []nft.Rule) {
 		if f.Protocol == "udp" && b.Addr() == l.machine {
 			// A UDP server in the host's network picks the source of its reply by route.
 			rule = nft.All(rule, nft.Destination.Is(l.machine.AsSlice()...))
+		}
+		if f.needsAdmission {
+			rule = nft.All(rule, nft.In(admittedSet, l.admissionKey()...))
 		}
 		if remaining := len(f.Backends) - i; remaining > 1 {
 			rule = nft.All(rule, nft.OneIn(uint32(remaining)))

@@ -43,7 +43,7 @@ func inBothFamilies(t *testing.T, test func(t *testing.T, n *node, f family)) {
 func (n *node) publish(port, end uint16, draining string, backends ...string) {
 	n.spec.Forwards = slices.DeleteFunc(slices.Clone(n.spec.Forwards), func(f cluster.Forward) bool { return f.Number == port })
 	for _, p := range ports(port) {
-		f := cluster.Forward{Port: p, End: end, YieldsToFirewall: end == 0}
+		f := cluster.Forward{Port: p, End: end, YieldsToFirewall: true}
 		for _, b := range backends {
 			f.Backends = append(f.Backends, endpoint(b))
 		}
@@ -89,9 +89,10 @@ func TestKernelForwardsPublishedPortsOfOutsideClients(t *testing.T) {
 		}
 
 		n.nft("add table inet other; add chain inet other input { type filter hook input priority 0; }; " +
-			"add rule inet other input accept; add rule inet other input drop")
+			"add rule inet other input tcp dport 8080 drop")
 		n.reconcile()
-		n.router.expect(f.machine+":8080", reply("host1", f.router))
+		n.router.expectOver("tcp", f.machine+":8080", dropped)
+		n.router.expectOver("udp", f.machine+":8080", reply("host1", f.router))
 		n.nft("delete table inet other; flush chain " + f.table + " muster0 forward_ports")
 		n.reconcile()
 		n.router.expect(f.machine+":8080", reply("web", f.router))
@@ -120,6 +121,31 @@ func TestRangeKeepsTheClientsPort(t *testing.T) {
 			t.Errorf("the server saw %q, want %q", got, want)
 		}
 		n.router.expect(f.machine+":49151", refused)
+		n.nft("flush ruleset\n" + n.nft("list ruleset"))
+	})
+}
+
+func TestInputRulesApplyToARange(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, n *node, f family) {
+		n.DisableSocketMatching() // nft finds cgroups only on machines without cgroup v1
+		media, neighbor := n.container("media"), n.container("neighbor")
+		media.serve(f.wildcard + ":9000")
+		media.serve(f.wildcard + ":9001")
+		n.serve(f.wildcard + ":9002")
+		n.publish(9000, 9009, "", "10.213.1.2:0")
+		n.nft("add table inet other; add chain inet other input { type filter hook input priority 500; }; " +
+			"add rule inet other input th dport 9001 reject")
+		n.reconcile()
+
+		n.router.expectOver("udp", f.machine+":9000", dropped) // the packet that the input rules have seen
+		n.router.expect(f.machine+":9000", reply("media", f.router))
+		for range 2 {
+			n.router.expect(f.machine+":9001", refused)
+		}
+		n.router.expect(f.machine+":9002", reply("host1", f.router)) // another program has the port
+		if f == ipv4 {                                               // containers never reach each other over IPv6
+			neighbor.expect(f.machine+":9000", reply("media", "10.213.1.3"))
+		}
 		n.nft("flush ruleset\n" + n.nft("list ruleset"))
 	})
 }

@@ -76,6 +76,7 @@ func (r *ruleset) fillTable(tx *nft.Transaction) {
 		address, declare = nftables.TypeIP6Addr, declareIPv6Sets
 	}
 	declare(tx)
+	declareAdmittedSet(tx, address)
 	if r.layout.timeouts {
 		tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
 	}

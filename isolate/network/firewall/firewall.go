@@ -23,40 +23,11 @@ func BlockingChains(ctx context.Context) ([]Chain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the nftables rules: %w", err)
 	}
-	saved, err := readLegacy(ctx)
+	saved, err := readLegacy(ctx, false)
 	if err != nil {
 		return chains, fmt.Errorf("read the legacy iptables rules: %w", err)
 	}
 	return append(chains, blockingLegacy(saved)...), nil
-}
-
-// FiltersIncoming reports whether another program's input or forward chain drops packets by default, with or without
-// exceptions.
-func FiltersIncoming(ctx context.Context) (bool, error) {
-	conn := &nftables.Conn{}
-	chains, err := conn.ListChains()
-	if err != nil {
-		return false, fmt.Errorf("read the nftables rules: %w", err)
-	}
-	families := []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6, nftables.TableFamilyINet}
-	for _, c := range chains {
-		if c.Hooknum == nil || *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward ||
-			!slices.Contains(families, c.Table.Family) || strings.HasPrefix(c.Table.Name, ownPrefix) {
-			continue
-		}
-		rules, err := conn.GetRules(c.Table, c)
-		if err != nil {
-			return false, fmt.Errorf("read the nftables rules: %w", err)
-		}
-		if dropsByDefault(c, rules) {
-			return true, nil
-		}
-	}
-	saved, err := readLegacy(ctx)
-	if err != nil {
-		return false, fmt.Errorf("read the legacy iptables rules: %w", err)
-	}
-	return saved.dropsByDefault(input) || saved.dropsByDefault(forward), nil
 }
 
 func dropsByDefault(c *nftables.Chain, rules []*nftables.Rule) bool {

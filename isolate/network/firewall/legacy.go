@@ -16,10 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readLegacy returns the IPv4 filter table of legacy iptables, whose rules are not visible through nftables. It is
+// readLegacy returns a filter table of legacy iptables, whose rules are not visible through nftables. It is
 // empty if the table is not in use.
-func readLegacy(ctx context.Context) (savedTable, error) {
-	table := filterTable{legacy: true}
+func readLegacy(ctx context.Context, ipv6 bool) (savedTable, error) {
+	table := filterTable{legacy: true, ipv6: ipv6}
 	if inUse, err := table.isLegacyInUse(); !inUse {
 		return savedTable{}, err
 	}

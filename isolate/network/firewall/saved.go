@@ -62,6 +62,17 @@ func (t savedTable) dropsByDefault(h hook) bool {
 	return t.policies[string(h)] == "DROP" || t.hasDropAllRule(h)
 }
 
+// canDrop reports whether a hook's chain, or any chain that it jumps to, can drop or reject a packet.
+func (t savedTable) canDrop(h hook) bool {
+	for name := range t.reachedFrom(string(h)) {
+		isChain := name == string(h) || t.policies[name] != ""
+		if !isChain && !slices.Contains(harmlessTargets, name) {
+			return true
+		}
+	}
+	return t.policies[string(h)] == "DROP"
+}
+
 // hasException reports whether a hook's chain, or any chain that it jumps to, mentions one of muster's interfaces.
 func (t savedTable) hasException(h hook) bool {
 	isOwn := func(device string) bool { return strings.HasPrefix(device, ownPrefix) }

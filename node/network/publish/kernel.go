@@ -52,7 +52,7 @@ func (c Config) splitRange(f cluster.Forward, end uint16) (parts []cluster.Forwa
 		}
 		return out
 	}
-	f.Backends, f.Running, f.YieldsToFirewall = withSamePorts(f.Backends), withSamePorts(f.Running), false
+	f.Backends, f.Running = withSamePorts(f.Backends), withSamePorts(f.Running)
 	for _, reserved := range slices.Sorted(slices.Values(c.Reserved)) {
 		if reserved < f.Number || reserved > end {
 			continue

@@ -32,7 +32,10 @@ func TestKernelForwardsOnlyPortsThatPreserveClientsToLocalInstances(t *testing.T
 	expect := func(kernel bool, want string) {
 		t.Helper()
 		got := ""
-		for _, f := range (Config{Kernel: kernel, Reserved: []uint16{5055, 5050, 5051}}).Forwards(mapWith(s)) {
+		for _, f := range (Config{Kernel: kernel, YieldToFirewall: true, Reserved: []uint16{5055, 5050, 5051}}).Forwards(mapWith(s)) {
+			if !f.YieldsToFirewall {
+				t.Errorf("port %d bypasses the firewall", f.Number)
+			}
 			got += fmt.Sprintf("%d-%d/%s %v of %d, ", f.Number, f.End, f.Protocol, f.Backends, len(f.Running))
 		}
 		if got != want {
