@@ -170,7 +170,7 @@ step_after_reboot_ufw() {
 	tasks >/tmp/tasks
 	ufw status | grep -qx 'Status: active' || fail "ufw did not start"
 	blocked lan $machine:2222
-	await 120 "Docker's container" reaches lan $machine:9000
+	check_docker_container
 	pass "a reboot with Docker and ufw"
 	ufw disable
 	survives stop_docker

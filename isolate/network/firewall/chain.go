@@ -8,6 +8,7 @@ type Chain struct {
 	hook                hook
 	tool                tool
 	docker              bool
+	dockerBridges       []string // of a forward chain; see dockerInterfaces
 }
 
 // hook is the point at which a chain sees packets, by its name in iptables.

@@ -59,8 +59,12 @@ type machine struct {
 
 // forEachTable runs a test with both backends of iptables, and both IP versions.
 func forEachTable(t *testing.T, test func(m *machine)) {
+	forTables(t, []filterTable{{}, {ipv6: true}, {legacy: true}, {legacy: true, ipv6: true}}, test)
+}
+
+func forTables(t *testing.T, tables []filterTable, test func(m *machine)) {
 	isolatetest.NeedRoot(t)
-	for _, table := range []filterTable{{}, {ipv6: true}, {legacy: true}, {legacy: true, ipv6: true}} {
+	for _, table := range tables {
 		t.Run(table.command(), func(t *testing.T) {
 			m := &machine{t: t, table: table, rules: NewDockerRules(testConfig, false)}
 			m.namespace = m.createNamespace(filepath.Join(t.TempDir(), "machine"))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -25,9 +26,35 @@ func BlockingChains(ctx context.Context) ([]Chain, error) {
 	}
 	saved, err := readLegacy(ctx, false)
 	if err != nil {
-		return chains, fmt.Errorf("read the legacy iptables rules: %w", err)
+		err = fmt.Errorf("read the legacy iptables rules: %w", err)
 	}
-	return append(chains, blockingLegacy(saved)...), nil
+	chains = append(chains, blockingLegacy(saved)...)
+	for i, c := range chains {
+		if c.hook == forward && c.tool != nft && c.tool != firewalld {
+			var bridgesErr error
+			chains[i].dockerBridges, bridgesErr = c.findDockerBridges(ctx)
+			err = errors.Join(err, bridgesErr)
+		}
+	}
+	return chains, err
+}
+
+// findDockerBridges returns patterns for the bridges that Docker has, or would create. After an error, it may omit those
+// with unusual names.
+func (c Chain) findDockerBridges(ctx context.Context) ([]string, error) {
+	var saved savedTable
+	table := filterTable{legacy: c.family == legacyFamily}
+	hasDocker, err := table.mayNeedChange(dockerUserChain, false)
+	if hasDocker {
+		saved, err = table.save(ctx)
+	}
+	interfaces, listErr := net.Interfaces()
+	var devices []string
+	for _, i := range interfaces {
+		devices = append(devices, i.Name)
+	}
+	isUnsafe := func(name string) bool { return !plainName.MatchString(strings.TrimSuffix(name, "+")) }
+	return slices.DeleteFunc(dockerInterfaces(saved, devices), isUnsafe), errors.Join(err, listErr)
 }
 
 func dropsByDefault(c *nftables.Chain, rules []*nftables.Rule) bool {

@@ -50,7 +50,7 @@ func (p Ports) multiportLists() (lists []string) {
 
 // Advice describes how to let the cluster's traffic pass a chain. The commands accept everything from the tunnel,
 // because muster's own rules admit only traffic to tasks there. To other machines, they open only the ports of the mesh
-// and the API.
+// and the API. They keep the unpublished ports of Docker's containers closed, which only the chain's policy may protect.
 type Advice struct {
 	Firewall string   // the firewall's name, for use in a sentence
 	Commands []string // empty if the chain's name is not safe in a shell command
@@ -120,8 +120,11 @@ var protocols = []string{"tcp", "udp"}
 
 func (c Chain) ufwCommands(p Ports) (commands, openPort []string) {
 	switch c.hook {
-	case forward: // ufw accepts replies by itself
-		return []string{"ufw route allow in on muster+"},
+	case forward: // ufw accepts replies by itself, and Docker's earlier rules accept its published ports
+		for _, bridge := range c.dockerBridges {
+			commands = append(commands, "ufw route deny in on muster+ out on "+bridge)
+		}
+		return append(commands, "ufw route allow in on muster+"),
 			[]string{"ufw route allow out on muster-+ to any port CONTAINER_PORT proto tcp"}
 	case output:
 		return []string{"ufw allow out on muster+", fmt.Sprint("ufw allow out ", p.Mesh)}, nil
@@ -167,8 +170,12 @@ func (c Chain) iptablesCommands(p Ports) (commands, openPort []string) {
 	mesh := []string{accept("-p tcp --dport %d", p.Mesh), accept("-p udp --dport %d", p.Mesh)}
 	switch c.hook {
 	case forward:
-		return []string{accept("-i muster+"), accept("-o muster+ -m conntrack --ctstate ESTABLISHED,RELATED")},
-			[]string{accept("-o muster-+ -p tcp -m conntrack --ctorigdstport HOST_PORT")}
+		commands = []string{accept("-i muster+"), accept("-o muster+ -m conntrack --ctstate ESTABLISHED,RELATED")}
+		for _, bridge := range c.dockerBridges { // inserted last, so that they come first
+			commands = append(commands, fmt.Sprintf("%s -I %s -i muster+ -o %s -m conntrack ! --ctstate "+
+				"DNAT,ESTABLISHED,RELATED -j DROP", c.tool, c.name, bridge))
+		}
+		return commands, []string{accept("-o muster-+ -p tcp -m conntrack --ctorigdstport HOST_PORT")}
 	case output:
 		return append(mesh, accept("-o muster+")), nil
 	default:
