@@ -80,7 +80,8 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 }
 
 // exceptions returns the ports of a local backend that are open to further clients. Any confined node can claim to run
-// the ingress, so it gets only the exposed ports. A port that every node publishes is open to all.
+// the ingress, so it gets only the exposed ports. A published port is open to the nodes that relay it, or to all clients
+// if every node does.
 func (c converter) exceptions(s *netmap.Service, b netmap.Backend) (out []cluster.Exception) {
 	for _, r := range s.Routes {
 		port := cluster.Port{Protocol: "tcp", Number: b.RoutePort(r)}
@@ -88,6 +89,7 @@ func (c converter) exceptions(s *netmap.Service, b netmap.Backend) (out []cluste
 			out = append(out, cluster.Exception{Port: port, Source: proxy})
 		}
 	}
+	relays := map[string][]netip.Addr{} // by selector
 	for _, p := range s.Published {
 		if p.Local {
 			continue
@@ -102,9 +104,32 @@ func (c converter) exceptions(s *netmap.Service, b netmap.Backend) (out []cluste
 		} else if !b.Own {
 			continue // this port of the node may belong to another task
 		}
-		out = append(out, cluster.Exception{Port: port})
+		if p.Selector == "" {
+			out = append(out, cluster.Exception{Port: port})
+			continue
+		}
+		if relays[p.Selector] == nil {
+			relays[p.Selector] = c.relayAddresses(p.Selector)
+		}
+		for _, relay := range relays[p.Selector] {
+			out = append(out, cluster.Exception{Port: port, Source: relay})
+		}
 	}
 	return out
+}
+
+// relayAddresses returns the sorted addresses of the other nodes that open the ports with a selector. It includes the
+// nodes that are known only from their signed entries, so that published ports work without a voter.
+func (c converter) relayAddresses(selector string) []netip.Addr {
+	all := []netip.Addr{}
+	for id, n := range c.Nodes {
+		_, presented := c.Presented[id]
+		if id != c.Self && (presented || slices.Contains(n.Selectors, selector)) {
+			all = append(all, n.Address())
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return all
 }
 
 // confinedIngress returns the sorted addresses of the confined nodes that claim to run the ingress proxy.

@@ -44,6 +44,28 @@ func TestIsolatedGroupCoversJobsButNotPublishedPorts(t *testing.T) {
 	}
 }
 
+func TestPublishedPortAdmitsOnlyTheNodesThatRelayIt(t *testing.T) {
+	db := service("/shop/db", "10.214.0.1", backend("10.213.1.2", netmap.Ready, "tcp 80 8080"))
+	db.AllowFrom, db.Published = []string{"/shop"}, []route.Published{{Target: 80, Selector: "x"}}
+	m := newMap(db)
+	expect := func(want string) {
+		t.Helper()
+		var got []netip.Addr
+		for _, e := range Convert(m, Conditions{}).Restrictions[0].Exceptions {
+			got = append(got, e.Source)
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("the port admits %v, want %s", got, want)
+		}
+	}
+	m.Nodes["1"].Selectors, m.Nodes["2"].Selectors = []string{"x"}, []string{"y"}
+	expect("[]")
+	m.Nodes["2"].Selectors = []string{"x", "y"}
+	expect("[10.213.2.1]")
+	m.Nodes["2"].Selectors, m.Presented = nil, map[netmap.NodeID]uint64{"2": 1}
+	expect("[10.213.2.1]")
+}
+
 func TestBlocksCoversEveryAddressOfAProtectedTask(t *testing.T) {
 	mapped := backend("10.213.2.2", netmap.Ready, "tcp 80 80")
 	mapped.Ports[0].Host = 31002
