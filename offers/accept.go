@@ -322,6 +322,10 @@ func (x *acceptance) addExecutor(info *mesos.ExecutorInfo, res resource.Set) boo
 func (x *acceptance) addTask(w *task.Prepared) {
 	x.consume(w.Resources)
 	w.Info.AgentId = x.agent.Info.GetId() // same value, but shared by all tasks to save memory
+	// A leader of 0.7.0 would never list the task in the network map, so its node would keep the provisional rules.
+	if x.m.Registry.UpgradeFinished() {
+		w.Info.Labels = x.m.Tenants.WithIsolationLabel(x.framework.Info, w.Info)
+	}
 	t := task.NewStaging(x.framework.Info, w, &x.framework.TaskUse)
 	x.framework.Ends.Launched(t)
 	x.m.AddTask(x.agent, t)

@@ -11,9 +11,11 @@ import (
 
 	"muster/offers"
 	"muster/offers/acl"
+	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/tenant"
 )
@@ -27,6 +29,8 @@ type groupCluster struct {
 	events  string // all that frameworks have received
 	offered []*mesos.Offer
 	links   offers.Link
+
+	launched []*mesos.TaskInfo
 }
 
 func newGroupCluster(t *testing.T) *groupCluster {
@@ -49,6 +53,8 @@ func (c *groupCluster) step(in offers.Input) {
 		switch e := e.(type) {
 		case offers.Propose:
 			c.step(offers.Committed{Op: e.Op, Err: c.state.Apply(e.Op)})
+		case offers.ToAgent:
+			c.launched = append(c.launched, e.Message.GetRunTask().GetTasks()...)
 		case offers.ToGateway:
 			c.events += e.Message.String()
 			c.offered = append(c.offered, e.Message.GetEvent().GetEvent().GetOffers().GetOffers()...)
@@ -142,6 +148,23 @@ func TestGroupIsOfferedTheRestOfItsQuota(t *testing.T) {
 	c.expectOffered(3)
 	c.store(tenant.Store, "/shop", `{}`)
 	c.expectOffered(6)
+}
+
+func TestTaskIsLabeledWithItsIsolatedGroupAfterTheUpgrade(t *testing.T) {
+	for finished, want := range map[bool]string{false: "", true: "/shop"} {
+		c := newGroupCluster(t)
+		if finished {
+			op := registry.RaiseFormatOp(gate.Current)
+			c.step(offers.Committed{Op: op, Err: c.state.Apply(op)})
+			c.elect()
+		}
+		c.addAgent(twoCPUs)
+		c.subscribe("ann", "s", "", "")
+		c.launch("t", twoCPUs)
+		if len(c.launched) != 1 || tasklabel.Value(c.launched[0].Labels, tenant.IsolationLabel) != want {
+			t.Errorf("got the tasks %v, want one with the group %q", c.launched, want)
+		}
+	}
 }
 
 func TestLaunchBeyondTheGroupsQuotaIsDropped(t *testing.T) {

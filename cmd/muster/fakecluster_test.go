@@ -29,7 +29,10 @@ var fakeRoutes = map[string]string{
 	"/muster/v1/csi":     `{"volumes": [{"name": "disk", "plugin": "nfs"}]}`,
 	"/muster/v1/members": `[{"peer": "P1", "name": "n1", "agent_id": "S1"}]`,
 	"/muster/v1/nodes":   `{"nodes": [{"peer": "P1", "name": "n1", "hostname": "h1", "agent_id": "S1", "self": true}]}`,
-	"/muster/v1/users":   `[{"name": "ann"}]`,
+	"/muster/v1/users":   `[{"name": "ann"}, {"name": "bob", "role": "deployer", "group": "/mall"}]`,
+	"/muster/v1/groups":  `[]`,
+	"/muster/v1/sso":     `[]`,
+	"/v2/pods":           `[]`,
 	"/muster/v1/volumes": `{"nodes": [{"node": "n1", "volumes": [{"kind": "group", "owner": "/shop", "id": "uploads"}]}]}`,
 
 	"/muster/v1/images/pushed":        `[]`,
@@ -87,6 +90,9 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.URL.Path == "/v2/apps" && r.URL.Query().Get("id") == "/shop/" {
 		response = `{"apps": [` + fakeComposeApp + `]}`
+	}
+	if r.URL.Path == "/v2/apps" && r.URL.Query().Get("id") == "/mall/" {
+		response = `{"apps": [{"id": "/mall/db"}]}`
 	}
 	if r.URL.Path == "/v2/apps" && r.Method == http.MethodPut {
 		response = `{"changes": [{"id": "/store/mail", "before": {}}]}`

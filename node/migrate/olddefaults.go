@@ -19,6 +19,7 @@ var oldDefaultPins = []func(*registry.State) jsonEdit{
 	pinComposeReach,
 	pinOpenInternalNetworks,
 	pinPortsOnAllNodes,
+	pinOpenTeams,
 }
 
 // pinOldDefaults applies oldDefaultPins to the definitions of the entries without the mark, and marks those entries.

@@ -47,20 +47,22 @@ func (m *Map) Workloads() []*Service {
 	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
 		all = append(all, m.Services[name])
 	}
-	jobs := map[string]*Service{}
+	type jobKey struct{ path, group string } // tasks that started before their group was isolated have none
+	jobs := map[jobKey]*Service{}
 	for _, id := range slices.Sorted(maps.Keys(m.JobTasks)) {
 		t := m.JobTasks[id]
 		if t.Group == "" && !t.Allowed {
 			continue
 		}
-		if jobs[t.Path] == nil {
-			jobs[t.Path] = &Service{ID: t.Path, Compose: t.Compose}
-			all = append(all, jobs[t.Path])
+		key := jobKey{t.Path, t.Group}
+		if jobs[key] == nil {
+			jobs[key] = &Service{ID: t.Path, Compose: t.Compose}
+			all = append(all, jobs[key])
 		}
 		if t.Group != "" {
-			jobs[t.Path].AllowFrom = []string{t.Group}
+			jobs[key].AllowFrom = []string{t.Group}
 		}
-		jobs[t.Path].Backends = append(jobs[t.Path].Backends, t.Backend)
+		jobs[key].Backends = append(jobs[key].Backends, t.Backend)
 	}
 	return all
 }

@@ -109,7 +109,7 @@ func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 	id := t.Task.GetTaskId().GetValue()
 	local := rules.LocalTask{
 		Backend: tenant.BackendID(t.Framework, id), Path: tenant.PathOfTask(t.Framework, id),
-		Job: t.Framework.GetName() != "marathon",
+		Job: t.Framework.GetName() != "marathon", Group: tasklabel.Value(t.Info.GetLabels(), tenant.IsolationLabel),
 	}
 	if local.Path == "" || t.ContainerID == "" || t.Task.GetState().Terminal() {
 		return local, false

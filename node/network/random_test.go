@@ -193,7 +193,7 @@ func (w *randomWorld) changeCatalog(id string) {
 	orNil := func(record any) any { return pick(w, record, record, record, nil) }
 	switch w.IntN(4) {
 	case 0:
-		w.put(tenant.Store, "/shop", orNil(tenant.Settings{ID: "/shop", Isolated: w.IntN(3) > 0}))
+		w.put(tenant.Store, "/shop", orNil(tenant.Settings{ID: "/shop", Isolated: new(w.IntN(3) > 0)}))
 	case 1:
 		w.put(exposed.Store, randomKubernetesService, orNil(exposed.Service{
 			Name: randomKubernetesService, Published: []route.Published{{Port: pick[uint16](w, 8000, 31500, 31501)}},

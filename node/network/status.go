@@ -16,6 +16,7 @@ import (
 	"muster/node/network/diagnose"
 	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 	"muster/telemetry/metrics"
 )
 
@@ -88,7 +89,7 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 	}
 	if n := m.Nodes[m.SharedNode()]; n != nil && f.cfg.Machine.SharesNetwork && !f.cfg.Peers.SelfConfined() {
 		s.Off = "its tasks use the names and virtual IPs of " + n.Name + ", which runs on the same machine"
-		if s.Shared = !runsRestrictedService(m); !s.Shared {
+		if s.Shared = !runsRestrictedService(m, f.Tenants()); !s.Shared {
 			s.Off = "allowFrom is enforced only for tasks on " + n.Name
 		}
 	}
@@ -97,10 +98,13 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 }
 
 // runsRestrictedService reports whether the local node has an instance of a service that accepts only certain clients.
-func runsRestrictedService(m *netmap.Map) bool {
+// The default isolation of a team does not count.
+func runsRestrictedService(m *netmap.Map, tenants tenant.Directory) bool {
 	isLocal := func(b netmap.Backend) bool { return b.Node == m.Self }
 	return slices.ContainsFunc(m.Workloads(), func(s *netmap.Service) bool {
-		return len(s.AllowFrom) > 0 && slices.ContainsFunc(s.Backends, isLocal)
+		isDefault := len(s.AllowFrom) == 1 && tenant.Contains(s.AllowFrom[0], s.ID) &&
+			tenants.IsIsolatedByDefault(s.AllowFrom[0])
+		return len(s.AllowFrom) > 0 && !isDefault && slices.ContainsFunc(s.Backends, isLocal)
 	})
 }
 

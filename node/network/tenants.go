@@ -14,6 +14,9 @@ func groupSettings(m *netmap.Map) tenant.Groups {
 	all := tenant.Groups{}
 	for id, g := range m.Groups {
 		s := tenant.Settings{ID: id, Pools: g.Pools}
+		if g.Isolated {
+			s.Isolated = new(true)
+		}
 		for _, a := range g.Allow {
 			s.Allow = append(s.Allow, tenant.Allowance(a))
 		}

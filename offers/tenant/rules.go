@@ -15,6 +15,7 @@ import (
 type Directory struct {
 	Settings Groups   `json:"settings"`
 	Tenants  []string `json:"tenants"` // sorted
+	Teams    []string `json:"-"`       // the groups to which a deployer is limited; sorted
 	Secured  bool     `json:"-"`       // the cluster is secured, so groups without settings are restricted too
 
 	Pushed PushedImages `json:"-"` // known only on the leader
@@ -22,14 +23,18 @@ type Directory struct {
 
 // NewDirectory returns the Directory of an unsecured cluster.
 func NewDirectory(settings Groups, users acl.Grants) Directory {
-	tenants := slices.Collect(maps.Keys(settings))
+	var teams []string
 	for _, g := range users {
 		if g.Role == acl.Deployer && g.Group != "" {
-			tenants = append(tenants, g.Group)
+			teams = append(teams, g.Group)
 		}
 	}
+	slices.Sort(teams)
+	teams = slices.Compact(teams)
+
+	tenants := slices.AppendSeq(slices.Clone(teams), maps.Keys(settings))
 	slices.Sort(tenants)
-	return Directory{Settings: settings, Tenants: slices.Compact(tenants)}
+	return Directory{Settings: settings, Tenants: slices.Compact(tenants), Teams: teams}
 }
 
 // Owner returns the outermost tenant that contains a path, or "".

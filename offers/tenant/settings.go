@@ -24,10 +24,12 @@ const (
 
 // Settings are the limits that an admin has given a group. They cover its subgroups too.
 type Settings struct {
-	ID       string      `json:"id"`
-	Quota    Quota       `json:"quota,omitempty"`
-	Pools    []string    `json:"pools,omitempty"`    // the allowed node pools; empty for only the default pool
-	Isolated bool        `json:"isolated,omitempty"` // tasks of other groups cannot connect to the group's tasks
+	ID    string   `json:"id"`
+	Quota Quota    `json:"quota,omitempty"`
+	Pools []string `json:"pools,omitempty"` // the allowed node pools; empty for only the default pool
+	// Isolated closes the group's tasks to other groups if it is true. False turns off the isolation that a group with
+	// a deployer has by default.
+	Isolated *bool       `json:"isolated,omitempty"`
 	Allow    []Allowance `json:"allow,omitempty"`
 
 	// Egress lists the destinations outside the cluster network that the group's tasks may connect to; see
@@ -99,35 +101,12 @@ func (s Settings) Normalized() Settings {
 	return s
 }
 
-// BlocksOutsideClients reports whether the group is isolated, and its deployers cannot make exceptions.
-func (s Settings) BlocksOutsideClients() bool {
-	return s.Isolated && !slices.Contains(s.Allow, OutsideClients)
-}
-
-// BlocksClient reports whether the group's isolation overrides an entry of allowFrom.
-func (s Settings) BlocksClient(id string) bool {
-	return s.BlocksOutsideClients() && id != s.ID && !Contains(s.ID, id)
-}
-
-// LimitClients returns the allowFrom list that is in effect for a service of the group, given the service's own.
-func (s Settings) LimitClients(service string, own []string) []string {
-	coversGroup := func(id string) bool { return s.BlocksClient(id) && (id == "/" || Contains(id, s.ID)) }
-	switch {
-	case !s.Isolated:
-		return own
-	case len(own) == 0 || slices.ContainsFunc(own, coversGroup):
-		return []string{s.ID}
-	}
-	if allowed := slices.DeleteFunc(slices.Clone(own), s.BlocksClient); len(allowed) > 0 {
-		return allowed
-	}
-	return []string{service} // an empty list would admit every task
-}
-
 // Status is a group's settings with the resources that count towards its quota.
 type Status struct {
 	Settings
 	Used map[string]float64 `json:"used"`
+
+	IsolatedByDefault bool `json:"isolatedByDefault,omitempty"` // it has a deployer, and does not set Isolated
 
 	// These fields are set only on request, and only in a cluster that shares by group.
 	Share    *Share `json:"share,omitempty"`
@@ -152,7 +131,7 @@ func Decode(entries map[string][]byte) Groups {
 	for id, value := range entries {
 		var s Settings
 		if json.Unmarshal(value, &s) != nil {
-			s = Settings{Isolated: true, Quota: Quota{"cpus": 0, "mem": 0}}
+			s = Settings{Isolated: new(true), Quota: Quota{"cpus": 0, "mem": 0}}
 		}
 		s.ID = id
 		all[id] = s

@@ -45,7 +45,7 @@ func fetchGroup(c *cobra.Command, nodes *client.Client, arg, query string) (g te
 type groupFlags struct {
 	quota                [len(tenant.Resources)]string
 	pools, allow, egress []string
-	isolated             bool
+	isolated             string
 	weight               float64
 }
 
@@ -73,7 +73,9 @@ func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (
 		s.Egress = f.egress
 	}
 	if changed("isolated") {
-		s.Isolated = f.isolated
+		if s.Isolated, err = parseIsolated(f.isolated); err != nil {
+			return err
+		}
 	}
 	if changed("allow") {
 		s.Allow = nil
@@ -82,6 +84,17 @@ func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (
 		}
 	}
 	return s.Validate()
+}
+
+func parseIsolated(text string) (*bool, error) {
+	if text == "default" {
+		return nil, nil
+	}
+	isolated, err := strconv.ParseBool(text)
+	if err != nil {
+		return nil, fmt.Errorf("--isolated: got %q, expected true, false or default", text)
+	}
+	return &isolated, nil
 }
 
 func setGroupCommand() *cobra.Command {
@@ -121,7 +134,9 @@ settings must use images and the bridge network, unless --allow permits more. No
 	}
 	c.Flags().Float64Var(&flags.weight, "weight", 1, "size of the group's fair share, relative to other groups")
 	c.Flags().StringSliceVar(&flags.pools, "pools", nil, "the node pools that the group's deployers may use, or all")
-	c.Flags().BoolVar(&flags.isolated, "isolated", false, "block connections from the tasks of other groups")
+	c.Flags().StringVar(&flags.isolated, "isolated", "",
+		"block connections from other groups: true, false, or default to isolate a group with a deployer")
+	c.Flags().Lookup("isolated").NoOptDefVal = "true"
 	c.Flags().StringSliceVar(&flags.egress, "egress", nil,
 		"the destinations outside the cluster that tasks may reach, as NETWORK[:PORTS[/udp]], or all or none")
 	c.Flags().StringSliceVar(&flags.allow, "allow", nil,

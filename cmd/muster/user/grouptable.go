@@ -25,8 +25,10 @@ func printGroups(out *output.Printer, groups []tenant.Status) {
 			allowed = append(allowed, string(a))
 		}
 		network := "open"
-		if g.Isolated {
+		if g.IsIsolated() {
 			network = "isolated"
+		} else if g.IsolatedByDefault {
+			network = "isolated by default"
 		}
 		pools := cmp.Or(strings.Join(g.Pools, ","), "default")
 		row = append(row, pools, network, cmp.Or(strings.Join(allowed, ","), "-"))

@@ -159,6 +159,9 @@ func ruleSetCommand() *cobra.Command {
 				}
 				r.Claims[name] = value
 			}
+			if err := approveIsolation(c, nodes, ruleKey(args[0], args[1]), r.Grant); err != nil {
+				return err
+			}
 			var saved sso.SavedRule
 			if err := nodes.SendJSON(c.Context(), http.MethodPut, ssoPath(args), r, &saved); err != nil {
 				return err
@@ -172,7 +175,7 @@ highest role applies.`
   muster user sso rule set github shop --claim repository=acme/shop --role deployer --group /shop`
 	c.Flags().StringArrayVar(&conditions, "claim", nil, "required CLAIM=VALUE, in which one * matches any text; repeatable")
 	addGrantFlags(c, &r.Grant)
-	return c
+	return cli.MarkDestructive(c)
 }
 
 func ssoRemoveCommand(use, noun string, args cobra.PositionalArgs) *cobra.Command {

@@ -54,6 +54,9 @@ func addCommand() *cobra.Command {
 				return errEmptyGroup
 			}
 			r.Name, r.Group = args[0], canonicalGroup(r.Group)
+			if err := approveIsolation(c, nodes, r.Name, r.Grant); err != nil {
+				return err
+			}
 			var issued users.IssuedToken
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, users.Path, r, &issued); err != nil {
 				return err
@@ -67,7 +70,8 @@ func addCommand() *cobra.Command {
 
 An admin may do everything. A deployer may run services, jobs and frameworks. A viewer may only read.
 With --group, a deployer or viewer sees only the services and jobs in that group, and a deployer
-cannot give them access to the nodes.
+cannot give them access to the nodes. A group's first deployer isolates it from other groups. The
+command first lists the services that this closes.
 
 The first user makes all nodes require credentials, without a restart. Root on a node keeps its access.`
 	c.Example = `  muster user add alice --role admin
@@ -75,7 +79,7 @@ The first user makes all nodes require credentials, without a restart. Root on a
 	addGrantFlags(c, &r.Grant)
 	addTokenFlags(c, &r.TokenRequest)
 	c.Flags().BoolVar(&r.Force, "force", false, "add the first user even if that locks out running frameworks")
-	return c
+	return cli.MarkDestructive(c)
 }
 
 func listUsers(c *cobra.Command, nodes *client.Client) (list []users.User, err error) {
@@ -138,6 +142,9 @@ func setCommand() *cobra.Command {
 			if want.Role == acl.Admin && want.Group == "" {
 				g.Group = ""
 			}
+			if err := approveIsolation(c, nodes, u.Name, g); err != nil {
+				return err
+			}
 			var result struct {
 				acl.Grant
 				users.Review
@@ -155,7 +162,7 @@ to a group.`
 	c.Example = `  muster user set bob --role viewer
   muster user set bob --group /      # no longer limited to a group`
 	addGrantFlags(c, &want)
-	return c
+	return cli.MarkDestructive(c)
 }
 
 // removal is the result of removing a user, a rule or a provider.
@@ -172,6 +179,9 @@ func removeCommand() *cobra.Command {
 			if force {
 				path += "?force=true"
 			}
+			if err := approveIsolation(c, nodes, args[0], acl.Grant{}); err != nil {
+				return err
+			}
 			result := removal{Removed: args[0]}
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &result.Review); err != nil {
 				return err
@@ -187,7 +197,7 @@ func removeCommand() *cobra.Command {
 has issued and that are still valid, so that you can review them.`
 	c.Example = `  muster user rm bob`
 	c.Flags().BoolVar(&force, "force", false, "remove the last user, after which nodes no longer require credentials")
-	return c
+	return cli.MarkDestructive(c)
 }
 
 func whoamiCommand() *cobra.Command {

@@ -48,7 +48,9 @@ func (f *Feature) serveList(r *http.Request) (any, error) {
 }
 
 func (f *Feature) statusOf(s tenant.Settings) tenant.Status {
-	return tenant.Status{Settings: s, Used: f.Ledger().Used(s.ID).ByName()}
+	return tenant.Status{
+		Settings: s, Used: f.Ledger().Used(s.ID).ByName(), IsolatedByDefault: f.Directory().IsIsolatedByDefault(s.ID),
+	}
 }
 
 func (f *Feature) servePut(r *http.Request) (any, error) {
@@ -89,7 +91,9 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 
 // auditSettings reports what the settings grant.
 func auditSettings(r *http.Request, s tenant.Settings) {
-	feature.ReportChanged(r.Context(), "isolated="+strconv.FormatBool(s.Isolated))
+	if s.Isolated != nil {
+		feature.ReportChanged(r.Context(), "isolated="+strconv.FormatBool(*s.Isolated))
+	}
 	if s.Weight != nil {
 		feature.ReportChanged(r.Context(), fmt.Sprint("weight=", *s.Weight))
 	}

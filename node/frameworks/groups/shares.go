@@ -42,7 +42,10 @@ func (f *Feature) withShares(
 	for id, c := range byName {
 		if _, listed := tenants.Settings[id]; !listed && id != tenant.Ungrouped && strings.HasPrefix(id, "/") && visible(id) {
 			used := tenant.AmountsOf(c.Used).ByName()
-			list = append(list, tenant.Status{Settings: tenant.Settings{ID: id}, Used: used, Implicit: true})
+			list = append(list, tenant.Status{
+				Settings: tenant.Settings{ID: id}, Used: used, Implicit: true,
+				IsolatedByDefault: tenants.IsIsolatedByDefault(id),
+			})
 		}
 	}
 	for i, g := range list {

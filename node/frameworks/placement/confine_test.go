@@ -160,7 +160,7 @@ func TestLabelCannotTurnContainerPortIntoHostPort(t *testing.T) {
 }
 
 func TestIsolatedGroupCannotAdmitOutsideClients(t *testing.T) {
-	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Isolated: true}}, nil)
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Isolated: new(true)}}, nil)
 	policy := policyWithGroups(directory)
 	for client, allowed := range map[string]bool{"/": false, "/shopping": false, "/shop": true, "/shop/web": true} {
 		a := parseInShop(t, `"container":{"docker":{"image":"x"}},"allowFrom":["`+client+`"]`)
@@ -180,7 +180,7 @@ func TestIsolatedGroupNeedsAllowanceToOpenPorts(t *testing.T) {
 			isolated, allowed bool
 			allow             []tenant.Allowance
 		}{{true, false, nil}, {false, true, nil}, {true, true, []tenant.Allowance{tenant.OutsideClients}}} {
-			directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Isolated: c.isolated, Allow: c.allow}}, nil)
+			directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Isolated: &c.isolated, Allow: c.allow}}, nil)
 			policy, a := policyWithGroups(directory), parseInShop(t, container+fields)
 			if err := policy.CheckConfined("/shop", a.ID, a, ""); (err == nil) != c.allowed {
 				t.Errorf("%s with %+v: got %v", fields, c, err)

@@ -9,8 +9,8 @@ import (
 
 func TestExposureObeysTheGroupsRules(t *testing.T) {
 	p := policyWithGroups(tenant.NewDirectory(tenant.Groups{
-		"/bank": {ID: "/bank", Isolated: true},
-		"/mall": {ID: "/mall", Isolated: true, Allow: []tenant.Allowance{tenant.OutsideClients}},
+		"/bank": {ID: "/bank", Isolated: new(true)},
+		"/mall": {ID: "/mall", Isolated: new(true), Allow: []tenant.Allowance{tenant.OutsideClients}},
 	}, nil))
 	for _, test := range []struct {
 		group, host string

@@ -59,9 +59,7 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 				s.AllowFrom = members.projectsOf(s.Compose, tenants.Tenants)
 			}
 		}
-		if group, found := in.Groups.Find(d.ID); found {
-			s.AllowFrom = group.LimitClients(d.ID, s.AllowFrom)
-		}
+		s.AllowFrom = tenants.IsolationOf(d.ID).LimitClients(d.ID, s.AllowFrom, d.AllowAll)
 	}
 	addKubernetes(all, in.Kubernetes)
 	allowed := allowedBy(all)

@@ -17,7 +17,7 @@ func Groups(in Catalog) map[string]*netmap.Group {
 	out := map[string]*netmap.Group{}
 	for id, s := range in.Groups {
 		out[id] = &netmap.Group{
-			HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork), Isolated: s.Isolated, Pools: s.Pools,
+			HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork), Isolated: s.IsIsolated(), Pools: s.Pools,
 			Egress: s.Egress,
 		}
 		for _, a := range s.Allow {
@@ -39,10 +39,15 @@ func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host
 		return nil
 	}
 	path := tenant.PathOfTask(framework, task.GetTaskId().GetValue())
-	group, _ := t.groups.Find(path)
+	isolation, isLabeled := t.tenants.IsolationOf(path), labelOf(task.GetLabels(), tenant.IsolationLabel) != ""
+	group := isolation.Explicit
+	if isLabeled {
+		group = isolation.Group
+	}
 	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(task.GetLabels(), key) })
-	allowed := t.allowedJobs.covers(path)
-	if !group.Isolated && !allowed && compose == nil {
+	// An open task is still a client of its group's other tasks. Its node restricts a labeled one until it is listed.
+	allowed := t.allowedJobs.covers(path) || isolation.Group != "" || isLabeled
+	if !allowed && compose == nil {
 		return nil
 	}
 	e, reachable := endpointOf(task, host)
@@ -62,21 +67,18 @@ func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host
 			e.backend.Ports = append(e.backend.Ports, port)
 		}
 	}
-	entry := &netmap.JobTask{Backend: e.backend, Path: path, Allowed: allowed, Compose: compose}
-	if group.Isolated {
-		entry.Group = group.ID
-	}
 	if compose != nil && compose.MembersOnly {
-		entry.Group = compose.Group
+		group = compose.Group
 	}
-	return entry
+	return &netmap.JobTask{Backend: e.backend, Path: path, Group: group, Allowed: allowed, Compose: compose}
 }
 
-// checkIsolation adds a problem if o has a backend in an isolated group which no node filters.
+// checkIsolation adds a problem if o has a backend which no node filters, although the settings of a group isolate
+// it. The default isolation of teams is not reported, because that would repeat each problem of a node for its tasks.
 func (t *Tracker) checkIsolation(o *output) {
 	check := func(path string, b netmap.Backend) {
-		group, _ := t.groups.Find(path)
-		if group.Isolated && (!t.ranges.Contains(b.Address) || t.sharedNode != "" && b.Node != t.sharedNode) {
+		isFiltered := t.ranges.Contains(b.Address) && (t.sharedNode == "" || b.Node == t.sharedNode)
+		if !isFiltered && t.tenants.IsolationOf(path).Explicit != "" {
 			o.addProblem("%s is not isolated, because it runs outside the cluster network: "+
 				"use the network %s, on nodes that have cluster_network on", path, bridgeNetwork)
 		}
@@ -93,11 +95,11 @@ func (t *Tracker) checkIsolation(o *output) {
 
 // checkEgress adds a problem if a task runs without its group's egress rules, because it has started before them.
 func (t *Tracker) checkEgress(o *output, task *mesos.Task, framework *mesos.FrameworkInfo, host Host) {
-	if len(t.groups) == 0 || task.GetState() != mesos.TaskState_TASK_RUNNING {
+	if len(t.tenants.Settings) == 0 || task.GetState() != mesos.TaskState_TASK_RUNNING {
 		return
 	}
 	path := tenant.PathOfTask(framework, task.GetTaskId().GetValue())
-	if group, _ := t.groups.Find(path); !group.LimitsEgress() {
+	if group, _ := t.tenants.Settings.Find(path); !group.LimitsEgress() {
 		return
 	}
 	if e, known := endpointOf(task, host); known && !e.backend.Own {

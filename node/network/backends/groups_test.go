@@ -10,15 +10,15 @@ import (
 )
 
 func TestIsolationLimitsAllowFrom(t *testing.T) {
-	isolated := tenant.Settings{ID: "/shop", Isolated: true}
-	opened := tenant.Settings{ID: "/shop", Isolated: true, Allow: []tenant.Allowance{tenant.OutsideClients}}
+	isolated := tenant.Settings{ID: "/shop", Isolated: new(true)}
+	opened := tenant.Settings{ID: "/shop", Isolated: new(true), Allow: []tenant.Allowance{tenant.OutsideClients}}
 	for _, c := range []struct {
 		group     tenant.Settings
 		own, want []string
 		problems  int
 	}{
 		{group: tenant.Settings{ID: "/shop"}},
-		{group: tenant.Settings{ID: "/sho", Isolated: true}},
+		{group: tenant.Settings{ID: "/sho", Isolated: new(true)}},
 		{isolated, nil, []string{"/shop"}, 1},
 		{isolated, []string{"/"}, []string{"/shop"}, 1},
 		{isolated, []string{"/shopping", "/shop/web"}, []string{"/shop/web"}, 1},
@@ -80,5 +80,14 @@ func TestTasksWithoutTheirEgressRulesAreReported(t *testing.T) {
 		if _, problems := build(in); len(problems) != want {
 			t.Errorf("%s: got %v, want %d problems", network, problems, want)
 		}
+	}
+}
+
+func TestDefaultIsolationReportsNoProblemOutsideTheClusterNetwork(t *testing.T) {
+	in := input(t, acl.BuiltInPrincipal, running("outside", onHost, hostPort))
+	in.Grants = acl.Grants{"ann": {Role: acl.Deployer, Group: "/shop"}}
+	built, problems := build(in)
+	if got := built["db.shop.muster"].AllowFrom; !slices.Equal(got, []string{"/shop"}) || len(problems) > 0 {
+		t.Errorf("got allowFrom %v and the problems %v", got, problems)
 	}
 }

@@ -267,7 +267,7 @@ func (t *Tracker) DropKeptBackends(id netmap.NodeID) { t.removeSources(owner{kep
 // deriveKept removes the source if its service or isolation no longer exists, so that a new one does not inherit it.
 func (t *Tracker) deriveKept(s *source) output {
 	o, d := *s.kept, t.definitions[s.service]
-	if s.service != "" && d == nil || o.job != nil && o.job.Group != "" && !t.groups[o.job.Group].Isolated {
+	if (s.service != "" && d == nil) || t.hasLostIsolation(o.job) {
 		t.removeSource(s.owner, s.id)
 		return output{}
 	}
@@ -276,4 +276,13 @@ func (t *Tracker) deriveKept(s *source) output {
 		o.backends[0].Locality = netmap.Locality(d.Locality)
 	}
 	return o
+}
+
+// hasLostIsolation reports whether the group of a job task, which may be nil, no longer isolates it.
+func (t *Tracker) hasLostIsolation(job *netmap.JobTask) bool {
+	if job == nil || job.Group == "" || (job.Compose != nil && job.Compose.MembersOnly) {
+		return false
+	}
+	isolation := t.tenants.IsolationOf(job.Path)
+	return job.Group != isolation.Group && job.Group != isolation.Explicit
 }

@@ -27,7 +27,7 @@ type Tracker struct {
 	definitions map[string]*services.NetworkDefinition // by service ID
 	declared    map[string]*netmap.Service             // see Catalog.declaredServices
 	endpoints   map[string]*[]exposed.Endpoint         // by the name of the Kubernetes Service
-	groups      tenant.Groups
+	tenants     tenant.Directory
 	allowedJobs allowedPaths
 	ranges      netmap.Ranges
 	sharedNode  netmap.NodeID
@@ -75,11 +75,12 @@ func (t *Tracker) SetCatalog(c Catalog) {
 		t.stale.AddAll(t.byService[id])
 	}
 	same := func(a, b tenant.Settings) bool {
-		return a.Isolated == b.Isolated && a.LimitsEgress() == b.LimitsEgress()
+		return reflect.DeepEqual(a.Isolated, b.Isolated) && a.LimitsEgress() == b.LimitsEgress()
 	}
 	declared := c.declaredServices()
 	allowedJobs := allowedBy(declared)
-	if !maps.EqualFunc(t.groups, c.Groups, same) {
+	tenants := tenant.NewDirectory(c.Groups, c.Grants)
+	if !maps.EqualFunc(t.tenants.Settings, c.Groups, same) || !slices.Equal(t.tenants.Teams, tenants.Teams) {
 		t.markAllStale()
 	} else if !maps.Equal(t.allowedJobs, allowedJobs) {
 		for id, f := range t.frameworks {
@@ -88,7 +89,7 @@ func (t *Tracker) SetCatalog(c Catalog) {
 			}
 		}
 	}
-	t.definitions, t.groups, t.declared, t.allowedJobs = definitions, c.Groups, declared, allowedJobs
+	t.definitions, t.tenants, t.declared, t.allowedJobs = definitions, tenants, declared, allowedJobs
 	t.setPods(c.Kubernetes)
 	t.changes.Services = true
 }
@@ -96,7 +97,7 @@ func (t *Tracker) SetCatalog(c Catalog) {
 // SetNetwork sets the map's ranges and its netmap.Map.SharedNode, which determine where isolation is enforced.
 func (t *Tracker) SetNetwork(ranges netmap.Ranges, shared netmap.NodeID) {
 	same := shared == t.sharedNode && slices.Equal(ranges.Tasks, t.ranges.Tasks) && slices.Equal(ranges.VIPs, t.ranges.VIPs)
-	if !same && len(t.groups) > 0 {
+	if !same && len(t.tenants.Settings) > 0 {
 		t.markAllStale()
 	}
 	t.ranges, t.sharedNode = ranges, shared

@@ -16,7 +16,8 @@ type LocalTask struct {
 	Job        bool   // or a task of a group's framework
 	Container  string // the outermost one
 	HostPorts  []cluster.Port
-	Restricted bool // it was launched with allowFrom
+	Restricted bool   // it was launched with allowFrom
+	Group      string // the value of its tenant.IsolationLabel
 
 	Compose *netmap.Compose // from its labels
 	Address netip.Addr      // its own cluster address; set only together with Compose
@@ -32,7 +33,9 @@ func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
 	if m.Local() == nil || m.JobTasks[t.Backend] != nil {
 		return nil
 	}
-	if s := m.Services[netmap.ServiceName(t.Path)]; s != nil && !t.Job {
+	s := m.Services[netmap.ServiceName(t.Path)]
+	isDeclared := s != nil && !t.Job
+	if isDeclared {
 		if slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return b.Task == t.Backend }) {
 			return nil
 		}
@@ -46,7 +49,10 @@ func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
 	if t.Restricted {
 		return &netmap.Service{ID: t.Path, AllowFrom: []string{t.Path}}
 	}
-	if id, group := m.GroupOf(t.Path); group.Isolated {
+	if t.Group != "" && !isDeclared {
+		return &netmap.Service{ID: t.Path, AllowFrom: []string{t.Group}}
+	}
+	if id, group := m.GroupOf(t.Path); group.Isolated && !isDeclared {
 		return &netmap.Service{ID: t.Path, AllowFrom: []string{id}}
 	}
 	return nil

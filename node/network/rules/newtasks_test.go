@@ -25,6 +25,9 @@ func TestNewTaskIsProtectedBeforeTheMapListsIt(t *testing.T) {
 		{LocalTask{Path: "/bank/a/new"}, "[10.213.1.3]"},
 		{LocalTask{Path: "/bank/report", Job: true}, "[10.213.1.3]"},
 		{LocalTask{Path: "/shop/new"}, "open"},
+		{LocalTask{Path: "/shop/new", Group: "/shop"}, "[10.213.1.2]"},
+		{LocalTask{Path: "/shop/web", Group: "/shop", Job: true}, "[10.213.1.2]"},
+		{LocalTask{Path: "/shop/web", Group: "/shop"}, "open"}, // it has allowAll
 		{LocalTask{Path: "/shop/db", Job: true}, "open"},
 		{LocalTask{Path: "/shop/web", Backend: web.Backends[0].Task, Restricted: true}, "open"}, // allowFrom was removed
 	} {

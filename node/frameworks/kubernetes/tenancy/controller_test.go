@@ -36,7 +36,7 @@ func (s *recordingServer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // syncIsolatedGroup runs one pass for a namespace that has an obsolete policy of muster, and one of its users.
 func syncIsolatedGroup(t *testing.T, rejected string) (s *recordingServer, err error) {
-	s, p := &recordingServer{rejected: rejected}, newPlanner(tenant.Settings{Isolated: true})
+	s, p := &recordingServer{rejected: rejected}, newPlanner(tenant.Settings{Isolated: new(true)})
 	managed := object.Meta{Labels: map[string]string{managedLabel: "true"}}
 	p.existing[key{networkPolicies, "shop", "obsolete"}] = metadata{Meta: managed}
 	p.existing[key{networkPolicies, "shop", "own"}] = metadata{}

@@ -22,7 +22,7 @@ func (p planner) networkPolicies(namespace string) (all []manifest) {
 	var types []string
 	if settings.BlocksOutsideClients() {
 		types, spec["ingress"] = append(types, "Ingress"), p.ingressRules(settings.ID)
-	} else if settings.Isolated {
+	} else if settings.IsIsolated() {
 		add(networkpolicy.GroupDefaultPolicy, []string{"Ingress"}, fields{"ingress": p.ingressRules(settings.ID)})
 	}
 	if settings.LimitsEgress() {

@@ -121,8 +121,8 @@ func TestNetworkPoliciesFollowTheGroupsSettings(t *testing.T) {
 		always, byDefault string
 	}{
 		{tenant.Settings{}, "", ""},
-		{tenant.Settings{Isolated: true}, ingress, ""},
-		{tenant.Settings{Isolated: true, Allow: []tenant.Allowance{tenant.OutsideClients}}, "", ingress},
+		{tenant.Settings{Isolated: new(true)}, ingress, ""},
+		{tenant.Settings{Isolated: new(true), Allow: []tenant.Allowance{tenant.OutsideClients}}, "", ingress},
 		{tenant.Settings{Egress: []string{"none"}}, egress + end, ""},
 		{tenant.Settings{Egress: []string{"unreadable"}}, egress + end, ""},
 		{
@@ -142,7 +142,7 @@ func TestNetworkPoliciesFollowTheGroupsSettings(t *testing.T) {
 func TestControllerSecuresRepairsAndReleasesANamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		api, p := kubeapitest.New(), newPlanner(tenant.Settings{Isolated: true})
+		api, p := kubeapitest.New(), newPlanner(tenant.Settings{Isolated: new(true)})
 		cluster := spec.Cluster{Name: "k", Namespaces: map[string]string{"shop": "/shop"}}
 		c := New(Config{
 			API: kubeapi.Client{Transport: api},
