@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"muster/offers/extension/allowlist"
 )
 
 const dialTimeout = 30 * time.Second
@@ -21,13 +23,12 @@ var ErrDenied = errors.New("the task's group may not connect to this address")
 
 var errNotListed = fmt.Errorf("%w: ask an admin to add it to the egress rules that `muster group list` shows", ErrDenied)
 
-// metadataServers are the cloud metadata services that have no link-local address: AWS, Google and Alibaba.
-var metadataServers = map[string]bool{"fd00:ec2::254": true, "fd20:ce::254": true, "100.100.100.200": true}
-
 // Policy describes what a task may connect to. A nil Policy allows everything.
 type Policy struct {
 	Group     string // tasks of different groups do not share downloads
 	DenyLocal bool   // deny the node's loopback and link-local addresses
+	// FilterLinkLocal closes allowlist.LinkLocal to the task's container too, if it starts on the bridge.
+	FilterLinkLocal bool
 	// Protected reports whether an address belongs to another task that does not admit this one. It may be nil.
 	Protected func(netip.AddrPort) bool
 	// Listed reports whether the group's egress rules allow an address. It is nil if the group has none.
@@ -39,7 +40,7 @@ func (p *Policy) Check(to netip.AddrPort) error {
 	ip := to.Addr().Unmap().WithZone("")
 	switch {
 	case p == nil:
-	case p.DenyLocal && (!ip.IsGlobalUnicast() || metadataServers[ip.String()]):
+	case p.DenyLocal && (!ip.IsGlobalUnicast() || allowlist.IsLinkLocal(ip)):
 		return fmt.Errorf("%w: it is local to the node; use an address that the containers of %s can reach",
 			ErrDenied, p.Group)
 	case p.Listed != nil && !p.Listed(netip.AddrPortFrom(ip, to.Port())):

@@ -50,6 +50,7 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 			if err != nil {
 				return nil, errors.Join(err, s.bridge.Release(string(spec.ID)))
 			}
+			l = s.bridge.SetNoLinkLocal(string(spec.ID), spec.Egress != nil && spec.Egress.FilterLinkLocal)
 			j.Lease = &l
 			if i == 0 && l.Routed() && spec.Hostname == "" {
 				r.Hostname = clusterHostname(spec.ID, l.Address.Addr())

@@ -29,6 +29,9 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 	spec := a.work.ExecutorSpec(e)
 	a.mountNodeState(e, &spec)
 	spec.Restart = restart
+	if tasks := e.SortedTasks(); len(tasks) > 0 { // the network of a pod belongs to its executor
+		spec.Egress = a.egressOf(tasks[0])()
+	}
 	prepare := a.prepare(e.Launch.GetUser(), own, e.SortedTasks()...)
 	e.Cancel = a.supervisor.Start(e.Framework.ID, spec, prepare, func(s isolate.Status, measured bool, err error) {
 		switch {

@@ -101,12 +101,15 @@ func egressPolicy(m *netmap.Map, users acl.Grants, secured bool, workload string
 		}
 	}
 	if id, group := m.GroupOf(workload); id != "" {
-		return &egress.Policy{Group: max(owner, id), DenyLocal: !group.HostNetwork, Listed: listedDestinations(m, group)}
+		return &egress.Policy{
+			Group: max(owner, id), DenyLocal: !group.HostNetwork, Listed: listedDestinations(m, group),
+			FilterLinkLocal: secured && !group.HostNetwork && !rules.EgressList(group).NamesLinkLocal(),
+		}
 	}
 	if owner == "" {
 		return nil
 	}
-	return &egress.Policy{Group: owner, DenyLocal: secured}
+	return &egress.Policy{Group: owner, DenyLocal: secured, FilterLinkLocal: secured}
 }
 
 // listedDestinations returns the egress.Policy.Listed of a group.

@@ -26,7 +26,7 @@ func TestEgressPolicyAppliesToTenants(t *testing.T) {
 	}{
 		{"/ab/web", true, nil},
 		{"/a/web", false, &egress.Policy{Group: "/a"}},
-		{"/a/web", true, &egress.Policy{Group: "/a", DenyLocal: true}},
+		{"/a/web", true, &egress.Policy{Group: "/a", DenyLocal: true, FilterLinkLocal: true}},
 		{"/shop/x/web", false, &egress.Policy{Group: "/shop", DenyLocal: true}},
 		{"/shop/b/web", false, &egress.Policy{Group: "/shop/b", DenyLocal: true}},
 		{"/infra/web", true, &egress.Policy{Group: "/infra"}},
@@ -70,4 +70,25 @@ func TestTaskWithEgressRulesWaitsForAMapThatHasThem(t *testing.T) {
 		time.AfterFunc(30*time.Second, func() { f.Local.Set(allowing("none")) })
 		expect("/shop/web", nil)
 	})
+}
+
+func TestLinkLocalAddressesOpenOnlyByNameOrWithTheHostNetwork(t *testing.T) {
+	for _, c := range []struct {
+		group    netmap.Group
+		filtered bool
+	}{
+		{netmap.Group{}, true},
+		{netmap.Group{HostNetwork: true}, false},
+		{netmap.Group{Egress: []string{"0.0.0.0/0", "fd00::/8", "internet"}}, true},
+		{netmap.Group{Egress: []string{"internet", "169.254.7.7:80"}}, false},
+		{netmap.Group{Egress: []string{"fd00:ec2::254"}}, false},
+	} {
+		m := &netmap.Map{Groups: map[string]*netmap.Group{"/shop": &c.group}}
+		if egressPolicy(m, nil, true, "/shop/web").FilterLinkLocal != c.filtered {
+			t.Errorf("%+v: FilterLinkLocal is not %v", c.group, c.filtered)
+		}
+		if egressPolicy(m, nil, false, "/shop/web").FilterLinkLocal {
+			t.Errorf("%+v: FilterLinkLocal is set in a cluster that is not secured", c.group)
+		}
+	}
 }

@@ -34,6 +34,8 @@ type Lease struct {
 	Ports   []Port     // host ports that are mapped to the container
 	// Subnet is a block of the cluster network that is routed via Address. Most containers have none.
 	Subnet netip.Prefix `json:",omitzero"`
+	// NoLinkLocal keeps the container from connecting to allowlist.LinkLocal, except for DNS queries over IPv4.
+	NoLinkLocal bool `json:",omitempty"`
 }
 
 // Routed reports whether the container's address is in the cluster network, rather than in the bridge's private subnet.

@@ -31,12 +31,16 @@ func (l Lease) linkElements() []element {
 		return nil
 	}
 	link, address := nft.Device(l.Link), l.Address.Addr().AsSlice()
-	return []element{
+	elements := []element{
 		{set: linkSet, key: link},
 		{set: addressSet, key: address},
 		{set: bindingSet, key: nft.Key(link, l.mac(), address)},
 		{set: ipv6BindingSet, key: nft.Key(link, l.mac(), IPv6Address(l.Address.Addr()).AsSlice())},
 	}
+	if l.NoLinkLocal {
+		elements = append(elements, element{set: noLinkLocalSet, key: link})
+	}
+	return elements
 }
 
 // writeLinkTable atomically replaces the nftables table that filters Ethernet frames.
@@ -44,6 +48,7 @@ func (b *Bridge) writeLinkTable() error { return b.linkTable().Write(b.fillLinkT
 
 func (b *Bridge) fillLinkTable(tx *nft.Transaction) {
 	tx.AddSet(nft.Set{Name: linkSet, Key: []nftables.SetDatatype{nftables.TypeIFName}})
+	tx.AddSet(nft.Set{Name: noLinkLocalSet, Key: []nftables.SetDatatype{nftables.TypeIFName}})
 	tx.AddSet(nft.Set{Name: addressSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr}})
 	binding := func(address nftables.SetDatatype) []nftables.SetDatatype {
 		return []nftables.SetDatatype{nftables.TypeIFName, nftables.TypeEtherAddr, address}
@@ -60,13 +65,13 @@ func (b *Bridge) linkChain() nft.Chain {
 	ip, arp, ipv6 := nft.EtherType.Is(0x08, 0x00), nft.EtherType.Is(0x08, 0x06), nft.EtherType.Is(0x86, 0xdd)
 	bound := func(address nft.Field) nft.Rule { return nft.In(bindingSet, nft.InputDevice, nft.SourceMAC, address) }
 	toHost := nft.DestinationMAC.Is(b.mac()...)
-	rules := []nft.Rule{
+	rules := append(dropIPv6Metadata(ipv6),
 		nft.All(ip, bound(nft.Source), toHost, nft.Accept),
 		nft.All(arp, bound(nft.ARPSender), nft.Accept),
 		nft.All(ipv6, nft.In(ipv6BindingSet, nft.InputDevice, nft.SourceMAC, nft.IPv6Source), toHost, nft.Accept),
 		nft.All(ipv6, nft.IPv6Source.Within(IPv6Prefix), nft.Drop),
 		nft.All(ipv6, nft.IPv6Destination.Within(IPv6Prefix), nft.Drop),
-	}
+	)
 	for _, l := range b.leasesWithSubnet() {
 		from := nft.All(ip, nft.Source.Within(l.Subnet))
 		rules = append(rules,

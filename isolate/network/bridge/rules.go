@@ -90,6 +90,9 @@ func (l Lease) elements() (out []element) {
 	if l.Routed() {
 		out = append(out, element{set: routedSet, key: nft.Key(address, address)})
 	}
+	if l.NoLinkLocal {
+		out = append(out, element{set: noLinkLocalSet, key: address})
+	}
 	return out
 }
 
@@ -159,6 +162,7 @@ func (b *Bridge) fillTable(tx *nft.Transaction, chains []nft.Chain) {
 		Value: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeInetService},
 	})
 	tx.AddSet(nft.Set{Name: routedSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeIPAddr}})
+	tx.AddSet(nft.Set{Name: noLinkLocalSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr}})
 	tx.AddSet(outOfWindow(nftables.TypeIPAddr))
 	for _, l := range b.leases {
 		addElements(tx, l.elements())
@@ -240,6 +244,7 @@ func (b *Bridge) chains(guarded []guardedDevice, unfiltered bool) []nft.Chain {
 			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop),
 			dropOutOfWindowReset(nft.Destination)),
 		b.transitChain(guarded),
+		linkLocalChain(),
 		// Traffic from outside the cluster network is forwarded only if it is a reply or is addressed to a mapped port.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
 			// A route, such as a VPN's, may have a lower MTU than the container, and many servers ignore ICMP.
