@@ -17,7 +17,6 @@ import (
 	"muster/offers/acl"
 	"muster/offers/core/cluster"
 	"muster/offers/registry"
-	"muster/offers/tenant"
 )
 
 func (n *Node) diskSize() (int64, error) {
@@ -41,6 +40,7 @@ func (n *Node) measureLimits(ctx context.Context) (map[*limits.Limit]limits.Usag
 	err := errors.Join(n.services.MeasureLimits(ctx, measured), n.secrets.MeasureLimits(measured),
 		n.users.Store().MeasureLimits(measured), n.silences.MeasureLimits(measured))
 	n.images.Catalog.MeasureLimits(measured)
+	n.services.Groups.MeasureLimits(measured)
 	n.terms.Read(func(s *registry.State) {
 		frameworkBytes := 0
 		for _, f := range s.Frameworks() {
@@ -50,8 +50,8 @@ func (n *Node) measureLimits(ctx context.Context) (map[*limits.Limit]limits.Usag
 			}
 		}
 		for l, count := range map[*limits.Limit]int{
-			limits.Groups: len(s.Entries(tenant.Store)), limits.JoinTokens: len(s.Tokens()),
-			limits.Webhooks: len(s.Entries(webhook.Store)), limits.CSIVolumes: len(s.Entries(csi.StoreName)),
+			limits.JoinTokens: len(s.Tokens()),
+			limits.Webhooks:   len(s.Entries(webhook.Store)), limits.CSIVolumes: len(s.Entries(csi.StoreName)),
 			limits.SSOProviders: len(s.Entries(sso.Store)), limits.FrameworkData: frameworkBytes,
 		} {
 			measured[l] = limits.Usage{"": int64(count)}

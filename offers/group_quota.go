@@ -15,11 +15,10 @@ import (
 // BuiltInUsage. It offers a group only what is left. It checks each launch again, because a service may have taken the
 // quota in the meantime, and because limits count too.
 
-// groupAccount adds up the frameworks that share the settings of one group.
+// groupAccount adds up the frameworks in one group with settings.
 type groupAccount struct {
-	settings      tenant.Settings
-	frameworks    []string
 	used, offered tenant.Usage
+	frameworks    []string // those for which these are the innermost settings
 }
 
 // groupAccounts returns the accounts by the ID of the settings. Groups without settings have the key "".
@@ -29,16 +28,22 @@ func (m *Master) groupAccounts() map[string]groupAccount {
 	}
 	all := map[string]groupAccount{}
 	for group, frameworks := range m.GroupFrameworks {
-		settings, _ := m.Tenants.Settings.Find(tenant.PathOfFrameworks(group))
-		a := all[settings.ID]
-		a.settings = settings
-		for f := range frameworks {
-			a.frameworks = append(a.frameworks, f.ID)
-			a.offered = a.offered.Add(tenant.UsageOf(f.Offered))
-			a.used = a.used.Add(tenant.UsageOf(f.Used)).Add(f.Burst).
-				Add(tenant.Usage{Incomplete: f.FromEarlierLeader && len(m.Recovered) > 0})
+		enclosing := m.Tenants.Settings.Enclosing(tenant.PathOfFrameworks(group))
+		if len(enclosing) == 0 {
+			enclosing = []tenant.Settings{{}}
 		}
-		all[settings.ID] = a
+		for i, settings := range enclosing {
+			a := all[settings.ID]
+			for f := range frameworks {
+				if i == len(enclosing)-1 {
+					a.frameworks = append(a.frameworks, f.ID)
+				}
+				a.offered = a.offered.Add(tenant.UsageOf(f.Offered))
+				a.used = a.used.Add(tenant.UsageOf(f.Used)).Add(f.Burst).
+					Add(tenant.Usage{Incomplete: f.FromEarlierLeader && len(m.Recovered) > 0})
+			}
+			all[settings.ID] = a
+		}
 	}
 	return all
 }
@@ -60,22 +65,28 @@ func (m *Master) GroupUsage() map[string]tenant.Usage {
 	return usage
 }
 
-// totalUsage adds the group's services and jobs to the usage of an account.
-func (m *Master) totalUsage(a groupAccount) tenant.Usage {
-	builtIn, known := m.builtInUsage[a.settings.ID]
+// totalUsage adds a group's services and jobs to the usage of its account.
+func (m *Master) totalUsage(group string, a groupAccount) tenant.Usage {
+	builtIn, known := m.builtInUsage[group]
 	return a.used.Add(builtIn).Add(tenant.Usage{Incomplete: !known})
 }
 
 // updateBudgets passes to the allocator what each group may still be offered.
 func (m *Master) updateBudgets() {
-	for _, a := range cluster.SortedValues(m.groupAccounts()) {
-		used, quota := m.totalUsage(a), a.settings.Quota
-		slices.Sort(a.frameworks)
-		m.Allocator.SetBudget(a.frameworks, allocator.Budget{
-			Pools: a.settings.Pools, Paused: used.Incomplete && len(quota) > 0,
-			Ordinary:  quota.Remaining(used.Ordinary.Add(a.offered.Ordinary)),
-			Revocable: quota.Remaining(used.Total().Add(a.offered.Revocable)),
-		})
+	accounts := m.groupAccounts()
+	for _, id := range cluster.SortedKeys(accounts) {
+		path := tenant.PathOfFrameworks(id)
+		settings, _ := m.Tenants.Settings.Find(path)
+		budget := allocator.Budget{Pools: settings.Pools}
+		for _, group := range m.Tenants.Settings.QuotasOf(path) {
+			a := accounts[group.ID]
+			used := m.totalUsage(group.ID, a)
+			budget.Paused = budget.Paused || used.Incomplete
+			budget.Ordinary = budget.Ordinary.Min(group.Quota.Remaining(used.Ordinary.Add(a.offered.Ordinary)))
+			budget.Revocable = budget.Revocable.Min(group.Quota.Remaining(used.Total().Add(a.offered.Revocable)))
+		}
+		slices.Sort(accounts[id].frameworks)
+		m.Allocator.SetBudget(accounts[id].frameworks, budget)
 	}
 }
 
@@ -89,6 +100,11 @@ func (x *acceptance) checkGroupQuota(executor resource.Set, tasks ...*task.Prepa
 	for _, t := range tasks {
 		more = more.Add(tenant.UsageOf(t.Resources)).Add(tenant.Burst(t.Resources, t.Info.GetLimits(), 1))
 	}
-	settings, _ := x.m.Tenants.Settings.Find(tenant.PathOfFrameworks(x.rules.Group))
-	return settings.CheckUsage(x.m.totalUsage(x.m.groupAccounts()[settings.ID]), more)
+	accounts := x.m.groupAccounts()
+	for _, group := range x.m.Tenants.Settings.QuotasOf(tenant.PathOfFrameworks(x.rules.Group)) {
+		if err := group.CheckUsage(x.m.totalUsage(group.ID, accounts[group.ID]), more); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -178,6 +178,20 @@ func TestLaunchBeyondTheGroupsQuotaIsDropped(t *testing.T) {
 	}
 }
 
+func TestFrameworkIsOfferedWhatAllOfItsQuotasAllow(t *testing.T) {
+	for nested, want := range map[string]int64{"1": 1, "3": 2} {
+		c := newGroupCluster(t)
+		c.useForServices(1)
+		c.store(acl.UsersStore, "ann", `{"role":"deployer","group":"/shop/test"}`)
+		c.store(tenant.Store, "/shop/test", `{"nested":true,"quota":{"cpus":`+nested+`}}`)
+		c.step(offers.BuiltInUsage{Group: "/shop/test"})
+		c.subscribe("ann", "s", "", "")
+		c.addAgent(twoCPUs)
+		c.addAgent(twoCPUs)
+		c.expectOffered(want)
+	}
+}
+
 func TestLimitsCountTowardsTheGroupsQuota(t *testing.T) {
 	c := newGroupCluster(t)
 	c.addAgent(twoCPUs)

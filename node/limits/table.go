@@ -97,6 +97,9 @@ var (
 		Name: "frameworks", Share: tenant.MaxFrameworks,
 		Remedy: "see `muster framework list`, and remove unused ones with `muster framework rm FRAMEWORK`",
 	}
+	Subgroups = &Limit{
+		Name: "subgroups with settings", Share: 200, Remedy: "remove unused ones with `muster group rm GROUP`",
+	}
 	Silences = &Limit{
 		Name: "silences", Share: 100, PerUser: true,
 		Remedy: "see `muster cluster silence list`, and remove some with `muster cluster silence rm ID`",
@@ -148,7 +151,7 @@ var (
 // Table lists all limits, in the order of the manual.
 var Table = []*Limit{
 	ImageNames, ImageData, Secrets, Configs, SecretData, Definitions, ServicePorts, NodePorts, VirtualIPs, ExposedHosts,
-	Variables, Frameworks, Silences, Tokens, FrameworkData, ReplicatedState,
+	Variables, Frameworks, Subgroups, Silences, Tokens, FrameworkData, ReplicatedState,
 	AuditRecords, FailedAuditRecords, WorkerAuditRecords, TaskFailures,
 	Users, UserData, Groups, JoinTokens, Webhooks, SSOUsers, SSOProviders, CSIVolumes,
 }

@@ -56,6 +56,11 @@ func (d Directory) IsIsolatedByDefault(group string) bool {
 	return i.Group == group && i.Explicit != group
 }
 
+// Excludes reports whether a group is outside the explicitly isolated one, if there is one.
+func (i Isolation) Excludes(group string) bool {
+	return i.Explicit != "" && group != i.Explicit && !Contains(i.Explicit, group)
+}
+
 // LimitClients returns the allowFrom list that is in effect for a service, given the fields of its definition. An empty
 // list admits every client.
 func (i Isolation) LimitClients(service string, allowFrom []string, allowAll bool) []string {

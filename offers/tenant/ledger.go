@@ -92,8 +92,18 @@ func (l *Ledger) UsedWithoutRevocable(group string) Amounts {
 	return l.usage(group).Ordinary
 }
 
-// Charge adds to an account in the given group. If the group's quota does not allow that, it returns the reason.
-func (l *Ledger) Charge(group Settings, a Account, more Amounts) error {
+// Check returns the reason why one of the quotas does not allow more non-revocable usage, if it does not.
+func (l *Ledger) Check(quotas Quotas, more Amounts) error {
+	for _, group := range quotas {
+		if err := group.CheckQuota(l.UsedWithoutRevocable(group.ID), more); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Charge adds to an account. If one of its quotas does not allow that, it returns the reason.
+func (l *Ledger) Charge(quotas Quotas, a Account, more Amounts) error {
 	if l == nil {
 		return nil
 	}
@@ -103,8 +113,10 @@ func (l *Ledger) Charge(group Settings, a Account, more Amounts) error {
 	if a.Revocable {
 		wanted = Usage{Revocable: more}
 	}
-	if err := group.CheckUsage(l.usage(group.ID), wanted); err != nil {
-		return err
+	for _, group := range quotas {
+		if err := group.CheckUsage(l.usage(group.ID), wanted); err != nil {
+			return err
+		}
 	}
 	l.add(a, more)
 	return nil

@@ -28,6 +28,38 @@ func (q Quota) validate() error {
 	return nil
 }
 
+// Quotas holds the settings whose quotas cover a path, outermost first. All of them apply.
+type Quotas []Settings
+
+// QuotasOf returns the quotas of the service, job or framework with the given path.
+func (all Groups) QuotasOf(member string) Quotas {
+	return slices.DeleteFunc(all.Enclosing(member), func(s Settings) bool { return len(s.Quota) == 0 })
+}
+
+// Limiting returns the group that has the lowest limit for a resource, if any has one.
+func (q Quotas) Limiting(resource string) (group Settings, found bool) {
+	for _, s := range q {
+		if limit, limited := s.Quota[resource]; limited && (!found || limit < group.Quota[resource]) {
+			group, found = s, true
+		}
+	}
+	return group, found
+}
+
+// Lowest returns the lowest limit of each resource, or nil if there are no quotas.
+func (q Quotas) Lowest() Quota {
+	if len(q) == 0 {
+		return nil
+	}
+	lowest := Quota{}
+	for _, name := range Resources {
+		if group, found := q.Limiting(name); found {
+			lowest[name] = group.Quota[name]
+		}
+	}
+	return lowest
+}
+
 // Amounts holds an amount of each of the Resources, in thousandths.
 type Amounts [len(Resources)]int64
 

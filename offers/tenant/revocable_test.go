@@ -12,7 +12,7 @@ func TestRevocableRunsLeaveTheQuotaToOtherWork(t *testing.T) {
 		account Account
 		granted bool
 	}{{service, true}, {job, true}, {job, false}, {service, true}, {service, false}} {
-		if err := l.Charge(group, step.account, NewAmounts(1, 0, 0, 0)); (err == nil) != step.granted {
+		if err := l.Charge(Quotas{group}, step.account, NewAmounts(1, 0, 0, 0)); (err == nil) != step.granted {
 			t.Errorf("step %d: got %v", i, err)
 		}
 	}

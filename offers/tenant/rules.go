@@ -2,7 +2,6 @@ package tenant
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,8 +9,8 @@ import (
 	"muster/offers/extension/pool"
 )
 
-// Directory describes the tenants of a cluster. A tenant is a group that has settings, or to which a deployer is
-// limited. The zero value has no tenants.
+// Directory describes the tenants of a cluster. A tenant is a group that has settings other than nested ones, or to
+// which a deployer is limited. The zero value has no tenants.
 type Directory struct {
 	Settings Groups   `json:"settings"`
 	Tenants  []string `json:"tenants"` // sorted
@@ -32,7 +31,12 @@ func NewDirectory(settings Groups, users acl.Grants) Directory {
 	slices.Sort(teams)
 	teams = slices.Compact(teams)
 
-	tenants := slices.AppendSeq(slices.Clone(teams), maps.Keys(settings))
+	tenants := slices.Clone(teams)
+	for id, s := range settings {
+		if !s.Nested {
+			tenants = append(tenants, id)
+		}
+	}
 	slices.Sort(tenants)
 	return Directory{Settings: settings, Tenants: slices.Compact(tenants), Teams: teams}
 }
@@ -51,8 +55,8 @@ func (d Directory) Owner(member string) string {
 func (d Directory) Rules(group, member string) Rules {
 	s, found := d.Settings.Find(member)
 	return Rules{
-		Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools, Quota: s.Quota, Tenants: d.Tenants,
-		Pushed: d.Pushed,
+		Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools,
+		Quota: d.Settings.QuotasOf(member).Lowest(), Tenants: d.Tenants, Pushed: d.Pushed,
 	}
 }
 

@@ -20,9 +20,11 @@ const (
 	Store = "groups"
 	// Path is the collection of group settings in the API. A group's ID follows it.
 	Path = "/muster/v1/groups"
+	// SubgroupPath is where a group's deployers change the nested settings of its subgroups. A subgroup's ID follows it.
+	SubgroupPath = "/muster/v1/subgroups"
 )
 
-// Settings are the limits that an admin has given a group. They cover its subgroups too.
+// Settings are the limits of a group. They cover its subgroups too.
 type Settings struct {
 	ID    string   `json:"id"`
 	Quota Quota    `json:"quota,omitempty"`
@@ -37,6 +39,10 @@ type Settings struct {
 	Egress []string `json:"egress,omitempty"`
 	// Weight scales the group's fair share. A request without it keeps the stored one, and 1 is not stored.
 	Weight *float64 `json:"weight,omitempty"`
+
+	// Nested marks the settings of a subgroup that only add a quota or isolation to those of the enclosing groups. The
+	// deployers of an enclosing group may change them.
+	Nested bool `json:"nested,omitempty" since:"8"`
 }
 
 // Allowance lifts one restriction of a group.
@@ -66,7 +72,27 @@ func (s Settings) Validate() error {
 	if err := s.validateEgress(); err != nil {
 		return fmt.Errorf("egress: %w", err)
 	}
-	return cmp.Or(s.validateWeight(), s.Quota.validate())
+	return cmp.Or(s.validateWeight(), s.Quota.validate(), s.validateNested())
+}
+
+func (s Settings) validateNested() error {
+	var field string
+	switch {
+	case !s.Nested:
+		return nil
+	case len(s.Pools) > 0:
+		field = "pools"
+	case len(s.Allow) > 0:
+		field = "allow"
+	case s.LimitsEgress():
+		field = "egress"
+	case s.ShareWeight() != 1:
+		field = "weight"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%s: the settings of %s are nested, so they can have only a quota and isolation: "+
+		"an admin can set this for the outermost group", field, s.ID)
 }
 
 func (s Settings) validateEgress() error {
@@ -122,7 +148,7 @@ type Violation struct {
 	Image  string `json:"image,omitempty"` // if set, the service or job is outside of Group, and uses this image of it
 }
 
-// Groups holds settings by group ID. None of the groups contains another.
+// Groups holds settings by group ID. Of the groups that contain a path, at most one has settings that are not Nested.
 type Groups map[string]Settings
 
 // Decode decodes the entries of Store. A damaged entry isolates its group and lets it start nothing new.
@@ -152,14 +178,24 @@ func (all Groups) With(entries map[string][]byte) Groups {
 	return out
 }
 
-// Find returns the settings of the group that contains a path.
+// Find returns the settings of the group that contains a path. It ignores nested ones.
 func (all Groups) Find(member string) (Settings, bool) {
 	for group := range ancestors(member) {
-		if s, found := all[group]; found {
+		if s, found := all[group]; found && !s.Nested {
 			return s, true
 		}
 	}
 	return Settings{}, false
+}
+
+// Enclosing returns the settings of all groups that contain a path, outermost first.
+func (all Groups) Enclosing(member string) (list []Settings) {
+	for group := range ancestors(member) {
+		if s, found := all[group]; found {
+			list = append(list, s)
+		}
+	}
+	return list
 }
 
 // ancestors yields the groups that contain a path, outermost first, without the root. It omits those whose IDs are too

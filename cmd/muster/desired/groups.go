@@ -10,14 +10,17 @@ import (
 type groupStore struct{ *recordStore[tenant.Settings] }
 
 func (s *session) groupKind() kind {
-	schema := stringsExcept("quota", "isolated", "weight")
-	return kind{
-		noun: "group", dir: "groups", schema: schema, idField: "id", rooted: true,
-		store: groupStore{&recordStore[tenant.Settings]{
-			session: s, path: tenant.Path, schema: schema, idOf: func(g tenant.Settings) string { return g.ID },
-			check: func(g tenant.Settings) (tenant.Settings, error) { return g.Normalized(), g.Validate() },
-		}},
+	schema := stringsExcept("quota", "isolated", "weight", "nested")
+	records := &recordStore[tenant.Settings]{
+		session: s, path: tenant.Path, schema: schema, idOf: func(g tenant.Settings) string { return g.ID },
 	}
+	records.check = func(g tenant.Settings) (tenant.Settings, error) {
+		if old := records.current[g.ID]; old != nil && old.Nested { // the cluster sets this field, so a file may omit it
+			g.Nested = true
+		}
+		return g.Normalized(), g.Validate()
+	}
+	return kind{noun: "group", dir: "groups", schema: schema, idField: "id", rooted: true, store: groupStore{records}}
 }
 
 // list counts a group's services and jobs as its users, because pruning it would lift their isolation and quota.
@@ -49,6 +52,7 @@ func (s groupStore) plan(defs []declaration) ([]change, error) {
 		if !ok || old == nil {
 			continue
 		}
+		next.Nested = next.Nested || old.Nested
 		if next.Egress == nil && old.LimitsEgress() {
 			next.Egress = []string{allowlist.All}
 		}

@@ -51,7 +51,7 @@ func (r *run) quotaCause(ctx context.Context) (cause string, permanent bool) {
 		if g.ID != who.Group && !tenant.Contains(g.ID, who.Group) {
 			continue
 		}
-		if found := placement.QuotaObstacle(g.Settings, cost); found != nil {
+		if found := placement.QuotaObstacle(tenant.Quotas{g.Settings}, cost); found != nil {
 			return found.String(), true
 		}
 		used := tenant.NewAmounts(g.Used["cpus"], g.Used["mem"], g.Used["disk"], g.Used["gpus"])

@@ -23,7 +23,18 @@ func groupCommand() *cobra.Command {
 	return c
 }
 
-func groupPath(id string) string { return (&url.URL{Path: tenant.Path + id}).EscapedPath() }
+// changeGroup sends a request that changes the settings of a group, over the route that the user may use for it.
+func changeGroup(c *cobra.Command, nodes *client.Client, method, id string, body any) error {
+	who, err := cli.Identity(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	path := tenant.Path
+	if who.Group != "" && tenant.Contains(who.Group, id) {
+		path = tenant.SubgroupPath
+	}
+	return nodes.SendJSON(c.Context(), method, (&url.URL{Path: path + id}).EscapedPath(), body, nil)
+}
 
 // withShares is the query that adds fair shares to the list of groups, and the active groups without settings.
 const withShares = "?shares=true"
@@ -108,7 +119,7 @@ func setGroupCommand() *cobra.Command {
 			if err := flags.apply(c.Flags().Changed, &g.Settings); err != nil {
 				return err
 			}
-			if err := nodes.SendJSON(c.Context(), http.MethodPut, groupPath(g.ID), g.Settings, nil); err != nil {
+			if err := changeGroup(c, nodes, http.MethodPut, g.ID, g.Settings); err != nil {
 				return err
 			}
 			if g, _, err = fetchGroup(c, nodes, g.ID, withShares); err != nil {
@@ -124,8 +135,12 @@ func setGroupCommand() *cobra.Command {
 	c.Long = `Creates or changes the settings of a group. Settings whose flags you omit stay as they are.
 
 The quota covers the services, pods and jobs of the group and its subgroups. The deployers of a group with
-settings must use images and the bridge network, unless --allow permits more. No task is stopped or restarted.`
+settings must use images and the bridge network, unless --allow permits more. No task is stopped or restarted.
+
+A subgroup can have its own quota and isolation, within those of its parents. The deployers of a group may
+set these for its subgroups.`
 	c.Example = `  muster group set /shop --cpus 8 --mem 16384 --isolated
+  muster group set /shop/production --isolated
   muster group set /lab --weight 2
   muster group set /shop --egress internet:443,10.1.2.3:5432
   muster group set /tools --cpus unlimited --allow host-network`
@@ -182,7 +197,7 @@ func showGroupCommand() *cobra.Command {
 func removeGroupCommand() *cobra.Command {
 	c := existingGroupCommand("rm", "Remove the settings of a group, but not its services or jobs", "",
 		func(c *cobra.Command, nodes *client.Client, g tenant.Status) error {
-			if err := nodes.SendJSON(c.Context(), http.MethodDelete, groupPath(g.ID), nil, nil); err != nil {
+			if err := changeGroup(c, nodes, http.MethodDelete, g.ID, nil); err != nil {
 				return err
 			}
 			return output.Result(c, g, "Removed the settings of group %s.", g.ID)

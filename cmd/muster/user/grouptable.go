@@ -3,6 +3,7 @@ package user
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"muster/cmd/muster/output"
@@ -11,6 +12,7 @@ import (
 
 func printGroups(out *output.Printer, groups []tenant.Status) {
 	var rows [][]string
+	hasShares := slices.ContainsFunc(groups, func(g tenant.Status) bool { return g.Share != nil })
 	for _, g := range groups {
 		row := []string{g.ID}
 		for _, name := range tenant.Resources {
@@ -24,21 +26,27 @@ func printGroups(out *output.Printer, groups []tenant.Status) {
 		for _, a := range g.Allow {
 			allowed = append(allowed, string(a))
 		}
-		network := "open"
+		var network string
 		if g.IsIsolated() {
 			network = "isolated"
 		} else if g.IsolatedByDefault {
 			network = "isolated by default"
 		}
-		pools := cmp.Or(strings.Join(g.Pools, ","), "default")
-		row = append(row, pools, network, cmp.Or(strings.Join(allowed, ","), "-"))
+		if g.Nested {
+			row = append(row, "inherited", cmp.Or(network, "inherited"), "inherited")
+		} else {
+			pools := cmp.Or(strings.Join(g.Pools, ","), "default")
+			row = append(row, pools, cmp.Or(network, "open"), cmp.Or(strings.Join(allowed, ","), "-"))
+		}
 		if s := g.Share; s != nil {
 			row = append(row, fmt.Sprintf("%g", g.ShareWeight()), percent(s.Used), percent(s.Fair))
+		} else if hasShares {
+			row = append(row, "-", "-", "-")
 		}
 		rows = append(rows, row)
 	}
 	header := []string{"GROUP", "CPUS", "MEM", "DISK", "GPUS", "POOLS", "NETWORK", "ALLOWED"}
-	if len(groups) > 0 && groups[0].Share != nil {
+	if hasShares {
 		header = append(header, "WEIGHT", "SHARE", "FAIR SHARE")
 	}
 	out.Table(header, rows)

@@ -120,7 +120,7 @@ func TestGroupsAreSeparateTenants_Long(t *testing.T) {
 	ann.mustFail("not authorized", "group", "set", "/shop", "--cpus", "9")
 	admin.must("group", "set", "/shop", "--cpus", "1")
 	admin.must("group", "set", "/shop2")
-	admin.mustFail("cannot be nested", "group", "set", "/shop/eu")
+	admin.mustFail("only a quota and isolation", "group", "set", "/shop/eu", "--allow", "host-network")
 	if list := ann.must("group", "list"); !strings.Contains(list, "0.1 of 1") || strings.Contains(list, "shop2") {
 		t.Errorf("the deployer of /shop sees:\n%s", list)
 	}

@@ -20,7 +20,9 @@ func (f *Feature) serveAllowances(*http.Request) (any, error) {
 	d := f.Directory()
 	out := tenant.Directory{Settings: tenant.Groups{}, Tenants: d.Tenants}
 	for id, s := range d.Settings {
-		out.Settings[id] = tenant.Settings{ID: id, Allow: s.Allow, Pools: s.Pools, Egress: s.Egress}
+		if !s.Nested {
+			out.Settings[id] = tenant.Settings{ID: id, Allow: s.Allow, Pools: s.Pools, Egress: s.Egress}
+		}
 	}
 	return out, nil
 }

@@ -24,6 +24,8 @@ func (f *Feature) Routes() []feature.Route {
 		},
 		{Pattern: "PUT " + tenant.Path + "/{id...}", Handle: feature.JSON(f.servePut), Forwarders: feature.Operators},
 		{Pattern: "DELETE " + tenant.Path + "/{id...}", Handle: feature.JSON(f.serveDelete), Forwarders: feature.Operators},
+		f.subgroupRoute(http.MethodPut, f.servePutSubgroup),
+		f.subgroupRoute(http.MethodDelete, f.serveDeleteSubgroup),
 		{
 			Pattern: "GET " + allowancesPath, Handle: feature.JSON(f.serveAllowances),
 			Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
@@ -65,28 +67,51 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 		}
 	}
 	err = f.table.Update(r.Context(), func(tx *feature.Tx[tenant.Settings]) error {
-		stored := tenant.Decode(tx.Encoded())[s.ID]
+		all := tenant.Decode(tx.Encoded())
+		stored := all[s.ID]
 		if s.Weight = cmp.Or(s.Weight, stored.Weight); s.Egress == nil {
 			s.Egress = stored.Egress
+		}
+		if _, isEnclosed := all.Find(s.ID); isEnclosed {
+			s.Nested = true
 		}
 		s = s.Normalized()
 		if err := s.Validate(); err != nil {
 			return feature.WithDefaultStatus(err, http.StatusBadRequest)
 		}
-		tx.Put(s.ID, s)
-		ids := slices.Sorted(maps.Keys(tx.Encoded()))
-		if len(ids) > int(limits.Groups.Total) {
-			return feature.Errorf(http.StatusConflict, "%d groups already have settings: remove some", limits.Groups.Total)
+		if s.Nested {
+			return putNested(tx, all, s)
 		}
-		for _, other := range ids {
-			if tenant.Contains(other, s.ID) || tenant.Contains(s.ID, other) {
-				return feature.Errorf(http.StatusConflict, "group %s already has settings, and settings cannot be nested: "+
-					"change those, or remove them with `muster group rm %[1]s`", other)
-			}
-		}
-		return nil
+		return putOutermost(tx, all, s)
 	})
 	return f.statusOf(s), err
+}
+
+// putOutermost stores settings that are not nested. Those of the group's subgroups become nested.
+func putOutermost(tx *feature.Tx[tenant.Settings], all tenant.Groups, s tenant.Settings) error {
+	others := 0
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		inner := all[id]
+		if inner.Nested || id == s.ID {
+			continue
+		}
+		if !tenant.Contains(s.ID, id) {
+			others++
+			continue
+		}
+		// Nesting would let the deployers of an isolated group admit other clients.
+		inner.Nested = true
+		if inner.Validate() != nil || inner.IsIsolated() {
+			return feature.Errorf(http.StatusConflict, "the settings of group %s have more than a quota, so they cannot "+
+				"be nested in those of %s: remove them with `muster group rm %[1]s`, and set them again afterwards", id, s.ID)
+		}
+		tx.Put(id, inner)
+	}
+	if others >= int(limits.Groups.Total) {
+		return feature.Errorf(http.StatusConflict, "%d groups already have settings: remove some", limits.Groups.Total)
+	}
+	tx.Put(s.ID, s)
+	return nil
 }
 
 // auditSettings reports what the settings grant.
@@ -129,9 +154,13 @@ func (f *Feature) serveDelete(r *http.Request) (any, error) {
 	id := "/" + r.PathValue("id")
 	return struct{}{}, f.table.Update(r.Context(), func(tx *feature.Tx[tenant.Settings]) error {
 		if tx.Encoded()[id] == nil {
-			return feature.Errorf(http.StatusNotFound, "group %.200q has no settings: see `muster group list`", id)
+			return errNoSettings(id)
 		}
 		tx.Delete(id)
 		return nil
 	})
+}
+
+func errNoSettings(id string) error {
+	return feature.Errorf(http.StatusNotFound, "group %.200q has no settings: see `muster group list`", id)
 }

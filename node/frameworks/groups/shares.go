@@ -49,9 +49,12 @@ func (f *Feature) withShares(
 		}
 	}
 	for i, g := range list {
+		if g.Nested && tenants.ShareOf(tenant.PathOfFrameworks(g.ID)) != g.ID {
+			continue // it competes as a part of an enclosing group
+		}
 		c := byName[g.ID]
 		c.Name, c.Weight = g.ID, g.ShareWeight()
-		wait := f.waitOf(g.Settings, c, waiting[g.ID])
+		wait := f.waitOf(tenants.Settings, c, waiting[g.ID])
 		list[i].Share = &tenant.Share{Used: c.Share, Fair: competitors.FairShare(c), Waiting: wait}
 	}
 	slices.SortFunc(list, func(a, b tenant.Status) int { return cmp.Compare(a.ID, b.ID) })
@@ -59,12 +62,12 @@ func (f *Feature) withShares(
 }
 
 // waitOf summarizes a group's waiting tasks, or returns nil if it has none.
-func (f *Feature) waitOf(group tenant.Settings, c allocator.Competitor, demand []placement.Demand) *tenant.Wait {
+func (f *Feature) waitOf(all tenant.Groups, c allocator.Competitor, demand []placement.Demand) *tenant.Wait {
 	var w tenant.Wait
 	var sum tenant.Amounts
 	for _, d := range demand {
 		w.Tasks, sum = w.Tasks+d.Tasks, sum.Add(d.Resources())
-		if !d.App.Revocable && group.CheckQuota(f.Ledger().UsedWithoutRevocable(group.ID), placement.QuotaCost(d.App)) != nil {
+		if !d.App.Revocable && f.Ledger().Check(all.QuotasOf(d.Path), placement.QuotaCost(d.App)) != nil {
 			w.ForQuota += d.Tasks
 		}
 	}

@@ -23,8 +23,7 @@ func (s *Scheduler) obstacle(r *run) *placement.Obstacle {
 		return found
 	}
 
-	group, _ := s.policy.QuotaOf(tenant.PathOfJob(r.Job))
-	return placement.QuotaObstacle(group, r.quotaCost(tasks))
+	return placement.QuotaObstacle(s.policy.QuotasOf(tenant.PathOfJob(r.Job)), r.quotaCost(tasks))
 }
 
 // PlannedObstacle returns why the nodes could never start a run of a definition, or nil. It ignores the image, because

@@ -53,12 +53,12 @@ func (s *Scheduler) recordUsage(r *run) {
 // Unless ahead is nil, enough must remain for the next tasks of that run.
 func (s *Scheduler) chargeQuota(r *run, tasks int, ahead *run) bool {
 	account := r.quotaAccount()
-	group, _ := s.policy.QuotaOf(account.Path)
+	quotas := s.policy.QuotasOf(account.Path)
 	cost := r.quotaCost(tasks)
 
-	err := s.checkQuotaRemains(group, cost, ahead)
+	err := s.checkQuotaRemains(quotas, cost, ahead)
 	if err == nil {
-		err = s.policy.Ledger.Charge(group, account, cost)
+		err = s.policy.Ledger.Charge(quotas, account, cost)
 	}
 	r.queue.overQuota = err != nil
 	if err != nil {

@@ -39,8 +39,8 @@ func (s *Scheduler) runAheadInQuota(r *run, batch *placement.Batch, c *claims) *
 	if len(s.waiting.queues) < 2 || r.spec().Revocable {
 		return nil
 	}
-	group, limited := s.policy.QuotaOf(tenant.PathOfJob(r.Job))
-	if !limited {
+	quotas := s.policy.QuotasOf(tenant.PathOfJob(r.Job))
+	if len(quotas) == 0 {
 		return nil
 	}
 	if c.byQuota == nil {
@@ -48,7 +48,7 @@ func (s *Scheduler) runAheadInQuota(r *run, batch *placement.Batch, c *claims) *
 	}
 
 	var earlier []*run
-	for _, q := range c.byQuota[group.ID] {
+	for _, q := range c.byQuota[quotas[0].ID] {
 		if q.runs.Len() > 0 && compareTurns(q.first(), r) < 0 {
 			earlier = append(earlier, q.first())
 		}
@@ -56,30 +56,32 @@ func (s *Scheduler) runAheadInQuota(r *run, batch *placement.Batch, c *claims) *
 	slices.SortFunc(earlier, compareTurns)
 
 	for _, other := range earlier {
-		if s.claimsQuota(other, group, batch, c) {
+		if s.claimsQuota(other, batch, c) {
 			return other
 		}
 	}
 	return nil
 }
 
+// queuesByQuota returns the queues by the outermost group that has a quota.
 func (s *Scheduler) queuesByQuota() map[string][]*queue {
 	byGroup := map[string][]*queue{}
 	for _, q := range s.waiting.queues {
-		group, limited := s.policy.QuotaOf(tenant.PathOfJob(q.first().Job))
-		if limited && !q.revocable && q.first().template.app != nil {
-			byGroup[group.ID] = append(byGroup[group.ID], q)
+		quotas := s.policy.QuotasOf(tenant.PathOfJob(q.first().Job))
+		if len(quotas) > 0 && !q.revocable && q.first().template.app != nil {
+			byGroup[quotas[0].ID] = append(byGroup[quotas[0].ID], q)
 		}
 	}
 	return byGroup
 }
 
 // claimsQuota reports whether later runs must leave quota for a run. One that could not start anyway blocks no other.
-func (s *Scheduler) claimsQuota(r *run, group tenant.Settings, batch *placement.Batch, c *claims) bool {
+func (s *Scheduler) claimsQuota(r *run, batch *placement.Batch, c *claims) bool {
 	claim := &r.quotaClaim
 	if s.now.Sub(claim.checked).Abs() >= quotaClaimInterval {
 		claim.checked = s.now
-		if s.fitsQuotaAfterBacklog(r, group) && s.fitsNodesAfterJobs(r, batch, c) {
+		exceeds := func(group tenant.Settings) bool { return !s.fitsQuotaAfterBacklog(r, group) }
+		if !slices.ContainsFunc(s.policy.QuotasOf(tenant.PathOfJob(r.Job)), exceeds) && s.fitsNodesAfterJobs(r, batch, c) {
 			claim.confirmed = s.now
 		}
 	}
@@ -112,19 +114,22 @@ func (s *Scheduler) fitsNodesAfterJobs(r *run, batch *placement.Batch, c *claims
 	return s.includeUnoffered(r, drained, c).Plan(s.newRequest(r, &claims{}), count).Instances == count
 }
 
-// checkQuotaRemains returns an error if a charge fits a group's quota, but leaves too little for ahead, which may be nil.
-func (s *Scheduler) checkQuotaRemains(group tenant.Settings, cost tenant.Amounts, ahead *run) error {
-	if ahead == nil {
+// checkQuotaRemains returns an error if a charge fits its quotas, but leaves too little of one for ahead, which may be
+// nil.
+func (s *Scheduler) checkQuotaRemains(quotas tenant.Quotas, cost tenant.Amounts, ahead *run) error {
+	if ahead == nil || s.policy.Ledger.Check(quotas, cost) != nil {
 		return nil
 	}
 
-	used := s.policy.Ledger.UsedWithoutRevocable(group.ID)
 	claimed := ahead.quotaCost(ahead.tasksAtOnce(s.now))
-	if group.CheckQuota(used, cost) != nil || group.CheckQuota(used.Add(claimed), cost) == nil {
-		return nil
+	for _, group := range quotas {
+		used := s.policy.Ledger.UsedWithoutRevocable(group.ID)
+		if tenant.Contains(group.ID, tenant.PathOfJob(ahead.Job)) && group.CheckQuota(used.Add(claimed), cost) != nil {
+			ahead.quotaClaim.enforced = true
+			return fmt.Errorf("the quota of group %s is kept free for run %s, which is ahead in the queue", group.ID, ahead.ID)
+		}
 	}
-	ahead.quotaClaim.enforced = true
-	return fmt.Errorf("the quota of group %s is kept free for run %s, which is ahead in the queue", group.ID, ahead.ID)
+	return nil
 }
 
 // releaseQuotaClaim drops the claim of a run that no longer waits.

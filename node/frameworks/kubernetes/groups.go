@@ -42,6 +42,10 @@ func (s *Scheduler) settingsOf(namespace string) *tenant.Settings {
 	return &settings
 }
 
+func (s *Scheduler) quotasOf(namespace string) tenant.Quotas {
+	return s.groups.directory().Settings.QuotasOf(s.cluster.PathOf(namespace))
+}
+
 // imageProblems names the pods outside of the groups' namespaces that still use a group's image. They keep running, but
 // admission rejects their successors.
 func (s *Scheduler) imageProblems() (problems []string) {
@@ -92,29 +96,32 @@ func (p *pod) quotaCost() tenant.Amounts { return quotaCost(p.request(), p.limit
 
 // checkQuota returns the reason why the quota of a pod's group keeps it from getting its first task, or nil.
 func (s *Scheduler) checkQuota(p *pod) error {
-	if p.group == nil || len(p.group.Quota) == 0 || p.task != nil {
+	if p.group == nil || p.task != nil {
+		return nil
+	}
+	quotas := s.quotasOf(p.Namespace)
+	if len(quotas) == 0 {
 		return nil
 	}
 	s.reached(s.now.Add(quotaPollInterval))
 	limits := p.Limits()
 	for i, limit := range []float64{float64(limits.CPU), float64(limits.Memory)} {
-		if _, limited := p.group.Quota[tenant.Resources[i]]; limited && math.IsInf(limit, 0) {
+		if group, limited := quotas.Limiting(tenant.Resources[i]); limited && math.IsInf(limit, 0) {
 			return fmt.Errorf("resources.limits: no limit for %s, although group %s has a quota: set one in each container",
-				tenant.Resources[i], p.group.ID)
+				tenant.Resources[i], group.ID)
 		}
 	}
-	return p.group.CheckQuota(s.groups.ledger.UsedWithoutRevocable(p.group.ID), p.quotaCost())
+	return s.groups.ledger.Check(quotas, p.quotaCost())
 }
 
 // chargeQuota takes resources from the quota of a namespace's group. If the pass does not use them, recordUsage refunds
 // the charge.
 func (s *Scheduler) chargeQuota(namespace string, cost tenant.Amounts) error {
-	settings := s.settingsOf(namespace)
-	if settings == nil {
+	if s.cluster.PathOf(namespace) == "" {
 		return nil
 	}
 	s.groups.recorded = nil
-	return s.groups.ledger.Charge(*settings, s.accountOf(namespace), cost)
+	return s.groups.ledger.Charge(s.quotasOf(namespace), s.accountOf(namespace), cost)
 }
 
 func (s *Scheduler) accountOf(namespace string) tenant.Account {

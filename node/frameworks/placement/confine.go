@@ -69,7 +69,7 @@ func (p Policy) CheckConfined(group, path string, a *definition.App, previousRol
 	}
 	reviewOpenPorts(r, settings, a)
 	reviewPatterns(r, a)
-	err := checkBounded(settings, a)
+	err := checkBounded(p.QuotasOf(path), a)
 	r.DenyIf(err != nil, "%v", err)
 	return r.Err()
 }

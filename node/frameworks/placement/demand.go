@@ -22,11 +22,16 @@ func (p Policy) NewNodeDemand(all []Demand) (out []Demand) {
 		if d.App == nil || d.App.Revocable || d.App.IsGlobal() || storesDataOnNode(d.App) {
 			continue
 		}
-		group, _ := p.QuotaOf(d.Path)
-		cost, used := QuotaCost(d.App), p.Ledger.UsedWithoutRevocable(group.ID).Add(planned[group.ID])
-		d.Tasks = sort.Search(d.Tasks, func(n int) bool { return group.CheckQuota(used, cost.Times(n+1)) != nil })
+		quotas, cost := p.QuotasOf(d.Path), QuotaCost(d.App)
+		for _, group := range quotas {
+			used := p.Ledger.UsedWithoutRevocable(group.ID).Add(planned[group.ID])
+			d.Tasks = sort.Search(d.Tasks, func(n int) bool { return group.CheckQuota(used, cost.Times(n+1)) != nil })
+		}
+		for _, group := range quotas {
+			planned[group.ID] = planned[group.ID].Add(cost.Times(d.Tasks))
+		}
 		if d.Tasks > 0 {
-			out, planned[group.ID] = append(out, d), planned[group.ID].Add(cost.Times(d.Tasks))
+			out = append(out, d)
 		}
 	}
 	return out

@@ -142,15 +142,15 @@ func (d GroupDefaults) limits(a *definition.App, c definition.PodContainer) (_ *
 		return c.ResourceLimits, nil
 	}
 
-	group, _ := d.Policy.QuotaOf(d.Path)
+	lowest := d.Policy.QuotasOf(d.Path).Lowest()
 	limits := *c.ResourceLimits
 	var chosen []string
-	if quota, ok := group.Quota["cpus"]; ok && isUnlimited(limits.CPUs) {
+	if quota, ok := lowest["cpus"]; ok && isUnlimited(limits.CPUs) {
 		cpus := max(c.Resources.CPUs, min(units(milli(quota)/containersPerQuota), maxDefaultCPULimit))
 		limits.CPUs = new(definition.Limit(cpus))
 		chosen = append(chosen, fmt.Sprintf("%g CPUs", cpus))
 	}
-	if quota, ok := group.Quota["mem"]; ok && isUnlimited(limits.Mem) {
+	if quota, ok := lowest["mem"]; ok && isUnlimited(limits.Mem) {
 		mem := max(c.Resources.Mem, min(math.Floor(quota/containersPerQuota), maxDefaultMemLimit))
 		limits.Mem = new(definition.Limit(mem))
 		chosen = append(chosen, fmt.Sprintf("%g MiB of memory", mem))

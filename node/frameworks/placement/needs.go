@@ -136,15 +136,14 @@ func (p Policy) lacksOnlyResources(w Waiting) bool {
 	if w.App.Revocable || !w.App.IsResident() && len(accepted) > 0 && !slices.Contains(accepted, "*") {
 		return false
 	}
-	group, _ := p.QuotaOf(w.Path)
-	return p.CheckRole(w.App.Role) == nil && checkBounded(group, w.App) == nil &&
-		group.CheckQuota(p.Ledger.UsedWithoutRevocable(group.ID), QuotaCost(w.App).Times(w.Tasks)) == nil
+	quotas := p.QuotasOf(w.Path)
+	return p.CheckRole(w.App.Role) == nil && checkBounded(quotas, w.App) == nil &&
+		p.Ledger.Check(quotas, QuotaCost(w.App).Times(w.Tasks)) == nil
 }
 
 func (p Policy) backlogWithinQuota(w Waiting) int {
-	group, _ := p.QuotaOf(w.Path)
-	used := p.Ledger.UsedWithoutRevocable(group.ID)
-	return sort.Search(w.Backlog, func(n int) bool { return group.CheckQuota(used, QuotaCost(w.App).Times(n+1)) != nil })
+	quotas, cost := p.QuotasOf(w.Path), QuotaCost(w.App)
+	return sort.Search(w.Backlog, func(n int) bool { return p.Ledger.Check(quotas, cost.Times(n+1)) != nil })
 }
 
 // newNeed returns nil if the tasks request nothing, or if none of the nodes suits them.

@@ -42,11 +42,12 @@ var nodeRemedies = map[ObstacleKind]string{
 }
 
 // QuotaObstacle returns an obstacle if a cost exceeds the whole quota of a group, or else nil.
-func QuotaObstacle(group tenant.Settings, cost tenant.Amounts) *Obstacle {
+func QuotaObstacle(quotas tenant.Quotas, cost tenant.Amounts) *Obstacle {
 	needed := cost.ByName()
 	for n, name := range tenant.Resources {
 		var one tenant.Amounts
 		one[n] = cost[n]
+		group, _ := quotas.Limiting(name)
 		if group.CheckQuota(tenant.Amounts{}, one) == nil {
 			continue
 		}
@@ -63,8 +64,7 @@ func QuotaObstacle(group tenant.Settings, cost tenant.Amounts) *Obstacle {
 
 // QuotaShortage returns why the unused part of a quota does not cover a cost now, or "".
 func (p Policy) QuotaShortage(path string, cost tenant.Amounts) string {
-	group, _ := p.QuotaOf(path)
-	if err := group.CheckQuota(p.Ledger.UsedWithoutRevocable(group.ID), cost); err != nil {
+	if err := p.Ledger.Check(p.QuotasOf(path), cost); err != nil {
 		return err.Error()
 	}
 	return ""

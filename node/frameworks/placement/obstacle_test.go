@@ -96,10 +96,10 @@ func TestObstacleFollowsNodesAndDefinition(t *testing.T) {
 
 func TestQuotaIsAnObstacleOnlyIfAllOfItIsTooSmall(t *testing.T) {
 	group := tenant.Settings{ID: "/shop", Quota: tenant.Quota{"mem": 100}}
-	if got := QuotaObstacle(group, tenant.NewAmounts(1000, 100, 0, 0)); got != nil {
+	if got := QuotaObstacle(tenant.Quotas{group}, tenant.NewAmounts(1000, 100, 0, 0)); got != nil {
 		t.Error(got)
 	}
-	if got := QuotaObstacle(group, tenant.NewAmounts(1, 101, 0, 0)); !got.Final() || !strings.Contains(got.Cause, "mem") {
+	if got := QuotaObstacle(tenant.Quotas{group}, tenant.NewAmounts(1, 101, 0, 0)); !got.Final() || !strings.Contains(got.Cause, "mem") {
 		t.Error(got)
 	}
 }

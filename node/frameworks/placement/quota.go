@@ -43,13 +43,15 @@ func containerResources(a *definition.App) []definition.PodContainer {
 }
 
 // checkBounded returns an error if a definition has no limit for CPUs or memory although the group's quota has one.
-func checkBounded(group tenant.Settings, a *definition.App) error {
+func checkBounded(quotas tenant.Quotas, a *definition.App) error {
 	var fields []string
+	var group string
 	check := func(name string, request float64, limit *definition.Limit) {
-		_, inQuota := group.Quota[name]
+		limiting, inQuota := quotas.Limiting(name)
 		unbounded := isUnlimited(limit) || milli(request+burst(request, limit)) == 0
 		if field := "resourceLimits." + name; inQuota && unbounded && !slices.Contains(fields, field) {
 			fields = append(fields, field)
+			group = limiting.ID
 		}
 	}
 	for _, c := range containerResources(a) {
@@ -62,25 +64,25 @@ func checkBounded(group tenant.Settings, a *definition.App) error {
 		return nil
 	}
 	return fmt.Errorf("%s: no limit, although group %s has a quota (set a number; in Compose, deploy.resources.limits)",
-		strings.Join(fields, " and "), group.ID)
+		strings.Join(fields, " and "), group)
 }
 
 func isUnlimited(limit *definition.Limit) bool { return limit != nil && *limit == definition.Unlimited }
 
-// QuotaOf returns the settings of the group whose quota covers a service or job, if there is one.
-func (p Policy) QuotaOf(path string) (_ tenant.Settings, found bool) {
-	group, _ := p.Directory().Settings.Find(path)
-	return group, len(group.Quota) > 0
-}
+// QuotasOf returns the quotas that cover a service or job.
+func (p Policy) QuotasOf(path string) tenant.Quotas { return p.Directory().Settings.QuotasOf(path) }
+
+// HasQuota reports whether a quota covers a service or job.
+func (p Policy) HasQuota(path string) bool { return len(p.QuotasOf(path)) > 0 }
 
 // ChargeQuota takes resources for new tasks of a definition from its group's quota, or returns why they must wait.
 func (p Policy) ChargeQuota(account tenant.Account, a *definition.App, more tenant.Amounts) error {
 	if more == (tenant.Amounts{}) {
 		return nil
 	}
-	group, _ := p.QuotaOf(account.Path)
-	if err := checkBounded(group, a); err != nil {
+	quotas := p.QuotasOf(account.Path)
+	if err := checkBounded(quotas, a); err != nil {
 		return err
 	}
-	return p.Ledger.Charge(group, account, more)
+	return p.Ledger.Charge(quotas, account, more)
 }

@@ -28,8 +28,7 @@ func (sv *Service) obstacle() *placement.Obstacle {
 	if sv.nextCharge() == (tenant.Amounts{}) {
 		return nil
 	}
-	group, _ := sv.policy.QuotaOf(sv.id)
-	return placement.QuotaObstacle(group, placement.QuotaCost(a).Times(tasks))
+	return placement.QuotaObstacle(sv.policy.QuotasOf(sv.id), placement.QuotaCost(a).Times(tasks))
 }
 
 // PlannedObstacle returns why the nodes could never run all instances of a definition from Preview, or nil. It ignores

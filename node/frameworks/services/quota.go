@@ -76,7 +76,7 @@ func (sv *Service) estimateCost(i *Instance) tenant.Amounts {
 // because their definitions can be dropped from the history while they run.
 func (q *quotas) recordUsage(sv *Service) {
 	q.policy.Ledger.Set(quotaAccount(sv.id), sv.countUsage())
-	if _, limited := q.policy.QuotaOf(sv.id); !limited {
+	if !q.policy.HasQuota(sv.id) {
 		return
 	}
 	for _, i := range inScope(sv.scope, sv.placed) {
@@ -143,12 +143,11 @@ func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
 	if err := sv.checkRetainedCount(index); err != nil {
 		return invalid("/service", "%v", err)
 	}
-	group, _ := q.policy.QuotaOf(sv.id)
 	for _, m := range sv.moves {
 		if m.Index != index || m.Secondary == nil {
 			continue
 		}
-		if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), m.Secondary.VolumeCost()); err != nil {
+		if err := q.policy.Ledger.Check(q.policy.QuotasOf(sv.id), m.Secondary.VolumeCost()); err != nil {
 			return invalid("/service", "%v: delete a retained copy that `muster volume show %s` lists", err, sv.id)
 		}
 	}
@@ -161,8 +160,8 @@ const maxRetainedGroupCopies = 3
 
 // checkRetainedCount returns an error if a group's disk quota allows no further copy of a tracked volume.
 func (sv *Service) checkRetainedCount(index int) error {
-	group, _ := sv.policy.QuotaOf(sv.id)
-	if _, limited := group.Quota["disk"]; !limited || sv.volume == nil {
+	group, limited := sv.policy.QuotasOf(sv.id).Limiting("disk")
+	if !limited || sv.volume == nil {
 		return nil
 	}
 	retained := slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool {
@@ -177,7 +176,7 @@ func (sv *Service) checkRetainedCount(index int) error {
 
 // chargeQuota pays for another instance with the given index. If it does not start, recordUsage refunds the charge.
 func (q *quotas) chargeQuota(sv *Service, a *definition.App, index int) error {
-	if _, limited := q.policy.QuotaOf(sv.id); !limited {
+	if !q.policy.HasQuota(sv.id) {
 		return nil
 	}
 	q.refreshOrphans()
@@ -205,8 +204,7 @@ func (p placer) refuseForQuota(a *definition.App, index int, n *placement.Node) 
 
 // checkQuotaGrowth rejects an update that would stop instances with volumes, and then lack the quota to start them.
 func (q *quotas) checkQuotaGrowth(sv *Service, next *definition.App) error {
-	group, limited := q.policy.QuotaOf(sv.id)
-	if !limited {
+	if !q.policy.HasQuota(sv.id) {
 		return nil
 	}
 	var more tenant.Amounts
@@ -216,7 +214,7 @@ func (q *quotas) checkQuotaGrowth(sv *Service, next *definition.App) error {
 			more = more.Add(placement.QuotaCost(next).Max(paid).Sub(paid))
 		}
 	}
-	if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), more); err != nil {
+	if err := q.policy.Ledger.Check(q.policy.QuotasOf(sv.id), more); err != nil {
 		return invalid("/", "%v", err)
 	}
 	return nil
@@ -241,7 +239,7 @@ type orphanUsage struct {
 func (q *quotas) countOrphans(machines []placement.Machine) {
 	usage := map[tenant.Account]tenant.Amounts{}
 	for _, v := range q.listVolumes(machines) {
-		if _, limited := q.policy.QuotaOf(v.Service); limited && v.State == Orphaned {
+		if q.policy.HasQuota(v.Service) && v.State == Orphaned {
 			account := tenant.Account{Scheduler: orphanAccounts, Path: v.Service}
 			usage[account] = usage[account].Add(v.Cost)
 		}
@@ -269,15 +267,16 @@ func (s *Scheduler) CheckVolumeRequest(
 	if s.policy.CheckVolumeOwner(c.Group, c.Owner, all[c.Owner]...) != nil {
 		return fmt.Errorf("service %.300s exceeds the group's policy: ask an admin to change its volumes", c.Owner)
 	}
-	group, limited := s.policy.QuotaOf(c.Owner)
-	if !limited || !c.Reserves {
+	if !s.policy.HasQuota(c.Owner) || !c.Reserves {
 		return nil
 	}
 	// One volume may exceed the quota, so that a group at its quota can undo a wipe.
 	s.quotas.countOrphans(machines)
-	if limit, has := group.Quota["disk"]; has && s.policy.Ledger.Used(group.ID).ByName()["disk"] > limit {
-		return fmt.Errorf("group %s exceeds its quota of disk: delete a volume in `muster volume list`, or ask an admin",
-			group.ID)
+	for _, group := range s.policy.QuotasOf(c.Owner) {
+		if limit, has := group.Quota["disk"]; has && s.policy.Ledger.Used(group.ID).ByName()["disk"] > limit {
+			return fmt.Errorf("group %s exceeds its quota of disk: delete a volume in `muster volume list`, or ask an admin",
+				group.ID)
+		}
 	}
 	return nil
 }

@@ -30,8 +30,7 @@ func (sc *scope) add(agent string) {
 }
 
 func (u updater) currentBasis() scopeBasis {
-	_, hasQuota := u.policy.QuotaOf(u.id)
-	return scopeBasis{u.App, u.Active, u.neverHealthy, hasQuota}
+	return scopeBasis{u.App, u.Active, u.neverHealthy, u.policy.HasQuota(u.id)}
 }
 
 // touch records that an instance or layer has entered or left a location, or has changed there.

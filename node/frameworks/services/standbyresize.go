@@ -89,7 +89,7 @@ func (sb *standbys) recordSizes(sv *Service, c *protection.Standby, offered []pl
 
 // chargeDisk pays for more disk space for standby copies, and reports whether the quota allows that.
 func (sb *standbys) chargeDisk(sv *Service, mib float64) bool {
-	if _, limited := sb.policy.QuotaOf(sv.id); !limited {
+	if !sb.policy.HasQuota(sv.id) {
 		return true
 	}
 	err := sb.policy.ChargeQuota(quotaAccount(sv.id), sv.App, tenant.NewAmounts(0, 0, mib, 0))

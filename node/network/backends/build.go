@@ -51,15 +51,16 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 		for _, task := range d.LeftBehind { // a pod's backend has the ID of its instance
 			s.LeftBehind = append(s.LeftBehind, task, placement.InstanceOfTask(task))
 		}
+		isolation := tenants.IsolationOf(d.ID)
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {
 			s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""
 			s.Compose.MembersOnly = s.Compose.Internal && !d.AllowAll && len(d.AllowFrom) == 0
 			if s.Compose.MembersOnly {
-				s.AllowFrom = members.projectsOf(s.Compose, tenants.Tenants)
+				s.AllowFrom = slices.DeleteFunc(members.projectsOf(s.Compose, tenants.Tenants), isolation.Excludes)
 			}
 		}
-		s.AllowFrom = tenants.IsolationOf(d.ID).LimitClients(d.ID, s.AllowFrom, d.AllowAll)
+		s.AllowFrom = isolation.LimitClients(d.ID, s.AllowFrom, d.AllowAll)
 	}
 	addKubernetes(all, in.Kubernetes)
 	allowed := allowedBy(all)

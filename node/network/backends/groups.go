@@ -12,10 +12,14 @@ import (
 
 const jobsFramework = "metronome"
 
-// Groups returns the map's entries for the groups that have settings.
+// Groups returns the map's entries for the groups that have settings. It omits nested ones, which take effect
+// through the entries of services and job tasks.
 func Groups(in Catalog) map[string]*netmap.Group {
 	out := map[string]*netmap.Group{}
 	for id, s := range in.Groups {
+		if s.Nested {
+			continue
+		}
 		out[id] = &netmap.Group{
 			HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork), Isolated: s.IsIsolated(), Pools: s.Pools,
 			Egress: s.Egress,

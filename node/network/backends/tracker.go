@@ -75,7 +75,7 @@ func (t *Tracker) SetCatalog(c Catalog) {
 		t.stale.AddAll(t.byService[id])
 	}
 	same := func(a, b tenant.Settings) bool {
-		return reflect.DeepEqual(a.Isolated, b.Isolated) && a.LimitsEgress() == b.LimitsEgress()
+		return reflect.DeepEqual(a.Isolated, b.Isolated) && a.Nested == b.Nested && a.LimitsEgress() == b.LimitsEgress()
 	}
 	declared := c.declaredServices()
 	allowedJobs := allowedBy(declared)

@@ -19,11 +19,12 @@ func (p planner) networkPolicies(namespace string) (all []manifest) {
 		}
 	}
 	settings, spec := p.settingsOf(namespace), fields{}
+	isolated := p.Directory.IsolationOf(p.cluster.PathOf(namespace)).Explicit
 	var types []string
 	if settings.BlocksOutsideClients() {
-		types, spec["ingress"] = append(types, "Ingress"), p.ingressRules(settings.ID)
-	} else if settings.IsIsolated() {
-		add(networkpolicy.GroupDefaultPolicy, []string{"Ingress"}, fields{"ingress": p.ingressRules(settings.ID)})
+		types, spec["ingress"] = append(types, "Ingress"), p.ingressRules(isolated)
+	} else if isolated != "" {
+		add(networkpolicy.GroupDefaultPolicy, []string{"Ingress"}, fields{"ingress": p.ingressRules(isolated)})
 	}
 	if settings.LimitsEgress() {
 		types, spec["egress"] = append(types, "Egress"), p.egressRules(settings)

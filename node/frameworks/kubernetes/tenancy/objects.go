@@ -141,7 +141,7 @@ func (p planner) limitRanges() (all []manifest) {
 // containerDefaults returns nil if no quota applies. A role's quota counts only requests, so it needs no default limit,
 // which would make Kubernetes reject the containers that request more.
 func (p planner) containerDefaults(namespace string) fields {
-	limits, quota := fields{}, p.settingsOf(namespace).Quota
+	limits, quota := fields{}, p.Directory.Settings.QuotasOf(p.cluster.PathOf(namespace)).Lowest()
 	if _, limited := quota["cpus"]; limited {
 		limits["cpu"] = "250m"
 	}
