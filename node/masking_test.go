@@ -23,14 +23,18 @@ const plantedPassword = "planted-password"
 
 // passwordDefinitions create an app, a waiting app, a pod, a waiting pod, and a job with a finished and an active run.
 var passwordDefinitions = []string{
-	`POST /v2/apps {"id":"/shop/web","cpus":0.1,"mem":32,"env":$Env,"fetch":$Files,"labels":$Hook,
-		"container":{"type":"DOCKER","docker":$Docker}}`,
-	`POST /v2/apps {"id":"/shop/waiting","cmd":"true","cpus":100,"mem":32,"env":$Env}`,
-	`POST /v2/pods {"id":"/shop/pod","environment":$Env,"containers":[{"name":"c","exec":{"command":{"shell":"true"}},
-		"resources":{"cpus":0.1,"mem":32},"environment":$Env,"artifacts":$Files}]}`,
+	`POST /v2/apps {"id":"/shop/web","cpus":0.1,"mem":32,"env":$Env,"fetch":$Files,"labels":$Labels,
+		"args":["--password=$Password"],"healthChecks":[$Check],"container":{"type":"DOCKER","docker":$Docker}}`,
+	`POST /v2/apps {"id":"/shop/waiting","cmd":"true $Password","cpus":100,"mem":32,"env":$Env,
+		"initSteps":[{"name":"a","cmd":"true $Password"},{"name":"b","args":["true","$Password"]}],
+		"portDefinitions":[{"port":0,"name":"web"}],"check":{"exec":$Exec},
+		"healthChecks":[{"protocol":"HTTP","path":"/?token=$Password"}],
+		"readinessChecks":[{"name":"a","protocol":"COMMAND","command":{"argv":["true","$Password"]}}]}`,
+	`POST /v2/pods {"id":"/shop/pod","environment":$Env,"containers":[{"name":"c","exec":$Exec,
+		"resources":{"cpus":0.1,"mem":32},"labels":{"token":"$Password"},"environment":$Env,"artifacts":$Files}]}`,
 	`POST /v2/pods {"id":"/shop/waiting-pod","environment":$Env,"containers":[{"name":"c",
-		"exec":{"command":{"shell":"true"}},"resources":{"cpus":100,"mem":32}}]}`,
-	`POST /v1/jobs {"id":"shop.report","labels":$Hook,"run":{"cmd":"true","cpus":0.1,"mem":32,"env":$Env,
+		"exec":$Exec,"healthCheck":{"exec":$Exec},"check":{"exec":$Exec},"resources":{"cpus":100,"mem":32}}]}`,
+	`POST /v1/jobs {"id":"shop.report","labels":$Labels,"run":{"cmd":"true $Password","cpus":0.1,"mem":32,"env":$Env,
 		"artifacts":$Files,"docker":$Docker,"parameters":{"TOKEN":{"default":"$Password"}}}}`,
 }
 
@@ -96,6 +100,15 @@ func TestViewersSeeNoPasswords(t *testing.T) {
 		check(user, event, stream.Text())
 	}
 
+	for _, filter := range []string{"cmd=" + plantedPassword, "label=db.password==" + plantedPassword} {
+		for user, wantsMatch := range map[string]bool{"viewer": false, "deployer": true} {
+			_, body := onLeader.send(t, "GET /v2/apps?"+filter, tokenHeader(c.tokens[user]))
+			if strings.Contains(body, "/shop/") != wantsMatch {
+				t.Errorf("%s as %s: want a match = %t, got %s", filter, user, wantsMatch, body)
+			}
+		}
+	}
+
 	// All other routes, such as those of deployments, must not reveal the password either.
 	entries, others := c.declaredEntries(), c.variables()
 	for _, row := range readMatrix(t) {
@@ -121,7 +134,9 @@ func (c *matrixCluster) plantPasswords() *strings.Replacer {
 		"$Password", plantedPassword,
 		"$Env", fmt.Sprintf(`{"PASSWORD":%q}`, plantedPassword),
 		"$Files", fmt.Sprintf(`[{"uri":"http://user:%s@%s/app.tgz?signature=%[1]s"}]`, plantedPassword, c.cfg.API),
-		"$Hook", fmt.Sprintf(`{"muster.compose.pre_stop":%q}`, plantedPassword),
+		"$Labels", fmt.Sprintf(`{"muster.compose.pre_stop":%q,"db.password":%[1]q}`, plantedPassword),
+		"$Exec", fmt.Sprintf(`{"command":{"shell":"true %s"}}`, plantedPassword),
+		"$Check", fmt.Sprintf(`{"protocol":"COMMAND","command":{"value":"true %s"},"delaySeconds":600}`, plantedPassword),
 		"$Docker", fmt.Sprintf(`{"image":"%s/app:1","parameters":[{"key":"env","value":"KEY=%s"}]}`,
 			c.cfg.API, plantedPassword),
 	)

@@ -1,6 +1,6 @@
-// Package mask hides the parts of definitions and tasks that commonly hold passwords: the values of environment
-// variables, and the credentials and queries of fetched URIs. Applies decides for whom, and the other functions decide
-// what is hidden. They never modify their arguments.
+// Package mask hides the parts of definitions and tasks that commonly hold passwords: commands, the values of
+// environment variables and of some labels, and the credentials and queries of URIs. Applies decides for whom, and the
+// other functions decide what is hidden. They never modify their arguments.
 //
-// Names, commands, labels and references to secrets stay visible, because monitoring tools and load balancers read them.
+// Names and references to secrets stay visible.
 package mask

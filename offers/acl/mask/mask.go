@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"muster/offers/acl"
-	"muster/offers/extension/composelabel"
 )
 
 // Placeholder replaces a hidden text.
@@ -23,12 +22,20 @@ func Applies(rules Rules, principal string) bool {
 	return rules != nil && !rules.AllowsSome(principal, acl.RunTasks)
 }
 
-// Value masks the value of an environment variable. An empty value stays empty.
+// Value masks a command line or the value of an environment variable. An empty value stays empty.
 func Value(value string) string {
 	if value == "" {
 		return ""
 	}
 	return Placeholder
+}
+
+// Arguments masks a program and its arguments. Even the first one may be an option for an image's entrypoint.
+func Arguments(args []string) []string {
+	if len(args) == 0 {
+		return args
+	}
+	return []string{Placeholder}
 }
 
 // URI masks the user name, the password and the query of a URI. The URI need not be valid: a password often contains
@@ -49,7 +56,7 @@ func URI(uri string) string {
 	return scheme + "://" + FileName(rest)
 }
 
-// FileName masks the query in the name of a fetched file, which is the end of its URI.
+// FileName masks the query at the end of a URI, as in the name of a fetched file or the path of a health check.
 func FileName(name string) string {
 	if base, query, found := strings.Cut(name, "?"); found {
 		return base + "?" + Value(query)
@@ -57,18 +64,15 @@ func FileName(name string) string {
 	return name
 }
 
-// DockerParameter masks the value of an option of `docker run`, if that sets an environment variable.
+// DockerParameter masks the value of an option of `docker run`, if that holds a command or free text.
 func DockerParameter(key, value string) string {
-	if name, text, found := strings.Cut(value, "="); found && key == "env" {
-		return name + "=" + Value(text)
-	}
-	return value
-}
-
-// Label masks the value of a label that stores environment variables.
-func Label(key, value string) string {
-	if key == composelabel.PostStart || key == composelabel.PreStop {
+	switch key {
+	case "entrypoint", "health-cmd":
 		return Value(value)
+	case "env", "label", "log-opt":
+		if name, text, found := strings.Cut(value, "="); found {
+			return name + "=" + Value(text)
+		}
 	}
 	return value
 }

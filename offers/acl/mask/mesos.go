@@ -1,8 +1,11 @@
 package mask
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
+	"muster/offers/extension/composelabel"
 	"muster/offers/mesos"
 )
 
@@ -11,6 +14,9 @@ func Task(t *mesos.Task) *mesos.Task {
 	return masked(t, func(t *mesos.Task, w *walker) {
 		w.container(t.GetContainer())
 		w.command(t.GetHealthCheck().GetCommand())
+		if check := t.GetHealthCheck().GetHttp(); check != nil {
+			w.replace(check.Path, FileName(check.GetPath()))
+		}
 		w.labels(t.GetLabels())
 	})
 }
@@ -57,6 +63,17 @@ func (w *walker) replace(field *string, shown string) {
 }
 
 func (w *walker) command(c *mesos.CommandInfo) {
+	if c == nil {
+		return
+	}
+
+	w.replace(c.Value, Value(c.GetValue()))
+	if shown := Arguments(c.Arguments); !slices.Equal(shown, c.Arguments) {
+		w.found = true
+		if w.write {
+			c.Arguments = shown
+		}
+	}
 	for _, v := range c.GetEnvironment().GetVariables() {
 		w.replace(v.Value, Value(v.GetValue()))
 	}
@@ -72,7 +89,10 @@ func (w *walker) container(c *mesos.ContainerInfo) {
 }
 
 func (w *walker) labels(labels *mesos.Labels) {
+	inCompose := slices.ContainsFunc(labels.GetLabels(), func(l *mesos.Label) bool {
+		return l.GetKey() == composelabel.Project
+	})
 	for _, l := range labels.GetLabels() {
-		w.replace(l.Value, Label(l.GetKey(), l.GetValue()))
+		w.replace(l.Value, Label(l.GetKey(), l.GetValue(), inCompose))
 	}
 }

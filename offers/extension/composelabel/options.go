@@ -22,6 +22,7 @@ const (
 
 	PostStart = "muster.compose.post_start" // hooks as JSON, with their environment variables
 	PreStop   = "muster.compose.pre_stop"   // likewise
+	Image     = "muster.compose.image"      // the image's digest and defaults as JSON, with its commands
 
 	NetworkOf     = "muster.compose.network-of"     // the last segment of a service's ID
 	NetworkShared = "muster.compose.network-shared" // "true" if other services may name this one in NetworkOf

@@ -4,9 +4,10 @@ import (
 	"encoding/json"
 
 	"muster/isolate/image/format"
+	"muster/offers/extension/composelabel"
 )
 
-const imageLabel = "muster.compose.image" // an Image as JSON
+const imageLabel = composelabel.Image // an Image as JSON
 
 // Image holds the properties of the image behind a unit's tag.
 type Image struct {

@@ -19,6 +19,8 @@ func (r *request) shownJob(job *jobs.Job) *jobs.Job {
 	}
 	out := *job
 	out.Labels = definition.MaskedLabels(job.Labels)
+	out.Run.Cmd = mask.Value(job.Run.Cmd)
+	out.Run.Args = mask.Arguments(job.Run.Args)
 	out.Run.Env = definition.MaskedEnv(job.Run.Env)
 	out.Run.Artifacts = definition.MaskedFetch(job.Run.Artifacts)
 	out.Run.Docker = job.Run.Docker.Masked()

@@ -115,8 +115,13 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 				return false
 			}
 			d := s.App(id)
-			return visible(d) && strings.Contains(id, q.Get("id")) && strings.Contains(strings.ToLower(d.Cmd), cmd) &&
-				selects(d.Labels)
+			if !visible(d) || !strings.Contains(id, q.Get("id")) {
+				return false
+			}
+			if q.Has("cmd") || q.Has("label") { // a filter must not reveal masked values
+				d = a.shown(r, d)
+			}
+			return strings.Contains(strings.ToLower(d.Cmd), cmd) && selects(d.Labels)
 		})
 		for _, st := range matches {
 			list = append(list, factsOf(s, now, st, e))
