@@ -46,6 +46,7 @@ services:
   db: {<<: *shop, networks: {back: {ipv4_address: 192.0.2.7}}}
   cache: {<<: *office, networks: [back]}
   sealed: {<<: *office, network_mode: none}
+  bridged: {<<: *office, network_mode: bridge}
   report:
     <<: *shop
     x-muster: {schedule: "0 0 29 2 *"}
@@ -140,6 +141,8 @@ func TestComposeNetworksBehaveAsInDocker_Long(t *testing.T) {
 		"wiki/db.shop.muster", "web/db/wiki.blog.muster"} {
 		expect(path+"/server", dropped)
 	}
+	expect("wiki/bridged.shop.muster/server", address)
+	expect("wiki/bridged.shop.muster/"+web+"/server", dropped)
 	office.AwaitOutput("network check /shop/proxy /shop/db", e2e.AnyExit, "add a common network")
 	office.AwaitOutput("task exec /shop/proxy -- ping -c 1 web", e2e.Succeeds, "1 packets received")
 	const overTCP = `\0\25id\1\0\0\1\0\0\0\0\0\0\3web\0\0\1\0\1` // a query for the address of "web."

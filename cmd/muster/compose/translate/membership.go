@@ -3,7 +3,10 @@ package translate
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/netmap"
 	"muster/offers/extension/composelabel"
@@ -21,6 +24,26 @@ func (t *translator) networkName(key string) string {
 	return QualifiedName(t.Parent, cmp.Or(t.Project.Networks[key].Name, t.Project.Name+"_"+key))
 }
 
+// defaultBridge is the key of the network that stands for Docker's default bridge. Each project has its own, because
+// projects would share their names through a common one.
+const defaultBridge = "docker0"
+
+func usesDefaultBridge(c types.ServiceConfig) bool {
+	return c.NetworkMode == "bridge" || c.NetworkMode == "default"
+}
+
+// joinDefaultBridge applies network_mode bridge, which separates a service from those in the project's networks.
+func (s *service) joinDefaultBridge() {
+	for _, other := range s.services {
+		if slices.Contains(other.networks, defaultBridge) {
+			s.warnAt("network_mode", "%s and %s resolve each other's names: in Docker, that needs links", s.Name, other.Name)
+			break
+		}
+	}
+	s.networks = []string{defaultBridge}
+	s.hasDefaultBridge = true
+}
+
 // definesNetworks reports whether the project has more than a plain default network.
 func (t *translator) definesNetworks() bool {
 	for key, n := range t.Project.Networks {
@@ -28,7 +51,7 @@ func (t *translator) definesNetworks() bool {
 			return true
 		}
 	}
-	return false
+	return t.hasDefaultBridge
 }
 
 // joinNetworks labels the service with its networks.

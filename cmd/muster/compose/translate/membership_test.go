@@ -22,6 +22,8 @@ func TestNetworksBecomeLabels(t *testing.T) {
 		`networks: [long]`:                     {"error services.a.networks"},
 		`network_mode: none, ports: ["80:80"]`: {"muster.compose.networks:none", "!publish", "note services.a.ports"},
 		`dns: [192.0.2.1, 192.0.2.2]`:          {"muster.compose.dns:192.0.2.1,192.0.2.2", "!key:dns,", "!warning"},
+		`network_mode: bridge`:                 {"networks:my_shop_docker0", "networks:my_shop_default", "!warning"},
+		`network_mode: default`:                {"networks:my_shop_docker0", "networks:my_shop_default"},
 		`dns: [b]`:                             {"error services.a.dns"},
 		`dns: [192.0.2.1], network_mode: host`: {"warning services.a.dns"},
 

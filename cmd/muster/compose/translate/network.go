@@ -31,6 +31,9 @@ func (t *translator) collectAliases() {
 		s.addAlias(s.key+".container_name", take(&c.ContainerName))
 		s.addAlias(s.key+".hostname", c.Hostname)
 		s.networks = sortedKeys(c.Networks)
+		if usesDefaultBridge(*c) {
+			s.joinDefaultBridge()
+		}
 		for _, name := range s.networks {
 			if n := c.Networks[name]; n != nil {
 				for _, alias := range take(&n.Aliases) {
@@ -85,9 +88,6 @@ func (s *service) takeNetwork() {
 		s.disconnect()
 		fallthrough
 	case "", "bridge", "default":
-		if mode == "bridge" && len(s.Project.Services) > 1 {
-			s.warnAt("network_mode", "bridge does not separate the service from the project's other services: use networks")
-		}
 		s.fields["networks"] = []definition.Network{{Mode: definition.ContainerNetwork, Name: bridgeNetwork}}
 		s.addOwnNames()
 		s.addDefaultSysctls()

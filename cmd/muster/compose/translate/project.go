@@ -99,6 +99,8 @@ type translator struct {
 	anyNodeBinds  []string                // named volumes that are bind mounts with the scope node
 	fileOwners    map[string]*Permissions // see applyFileModes
 	writableBinds []storage.Source
+
+	hasDefaultBridge bool // a service has network_mode bridge
 }
 
 // Translate converts a project. The error lists all problems, each with its key. The result is never nil, so that the

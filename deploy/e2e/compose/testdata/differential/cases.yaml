@@ -75,7 +75,7 @@ cases:
       - for s in service shareable; do compose exec -T $s busybox readlink /proc/self/ns/ipc; done | uniq | wc -l
   logs-test/cat.yaml: {env: [FILE=./cat.yaml]}
   network-alias/compose.yaml: {names: [container, alias-of-container2], warning: container1.links}
-  network-links/compose.yaml: {warning: bridge does not separate}
+  network-links/compose.yaml: {warning: resolve each other's names}
   network-test/mac_address.yaml:
     warning: services.test.mac_address
     steps: [up, observe, "compose exec -T test busybox ip link | grep -c 00:e0:84"]
