@@ -107,6 +107,26 @@ func (u *update) selectImage(unit *translate.Unit, found format.Inspection) {
 	}
 }
 
+// checkNeverPulled applies the pull policy never. A node downloads any image that it lacks, unless it was pushed.
+func (u *update) checkNeverPulled(units []*translate.Unit) error {
+	for _, unit := range units {
+		never := u.pull == types.PullPolicyNever || (u.pull == "" && unit.NeverPulls)
+		if !never {
+			continue
+		}
+
+		pushed, err := imageclient.IsPushed(u.cmd.Context(), u.nodes, unit.Image())
+		if err != nil {
+			return fmt.Errorf("services.%s.image: the pull policy never needs a pushed image: %w", unit.Name, err)
+		}
+		if !pushed {
+			return fmt.Errorf("services.%s.image: the pull policy is never, but the cluster does not store %s: "+
+				"upload it with `muster image push`, or use the policy missing", unit.Name, unit.Image())
+		}
+	}
+	return nil
+}
+
 // refreshJobImage updates the nodes' cached copies of a job's tag for --pull. Jobs have no pinned digests.
 func (u *update) refreshJobImage(unit *translate.Unit) {
 	if u.pull != types.PullPolicyAlways || unit.AlwaysPulls() || slices.Contains(u.builtUnits(), unit) {

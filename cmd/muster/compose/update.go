@@ -126,6 +126,9 @@ func prepareUpdate(
 	pulled := slices.DeleteFunc(slices.Clone(u.units), func(unit *translate.Unit) bool {
 		return slices.Contains(built, unit)
 	})
+	if err := u.checkNeverPulled(pulled); err != nil { // an inspection already pulls the image
+		return nil, err
+	}
 	if err := u.applyImageVolumes(pulled); err != nil {
 		return nil, err
 	}

@@ -46,12 +46,9 @@ func (f *upFlags) addDockerFlags(c *cobra.Command) {
 // addStartFlags adds the flags that up and run have in common.
 func (f *updateFlags) addStartFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.noDeps, "no-deps", false, "do not deploy or wait for the dependencies of SERVICE")
-	c.Flags().Func("pull", "override pull_policy with the `policy` always or missing", func(text string) error {
+	c.Flags().Func("pull", "override pull_policy with the `policy` always, missing or never", func(text string) error {
 		switch text {
-		case types.PullPolicyNever:
-			warnf(c, "--pull never has the effect of missing: a node pulls any image that it lacks")
-			fallthrough
-		case types.PullPolicyAlways, types.PullPolicyMissing:
+		case types.PullPolicyAlways, types.PullPolicyMissing, types.PullPolicyNever:
 			f.pull = text
 		case "policy":
 		default:

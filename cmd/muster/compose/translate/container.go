@@ -139,7 +139,7 @@ func (s *service) takeSecurityOptions() {
 		case name == "no-new-privileges" && err != nil:
 			s.failAt("security_opt", "got %q, expected no-new-privileges=true or false", option)
 		case name == "no-new-privileges" && set && s.docker.Privileged:
-			s.noteAt("security_opt", "%q is ignored in a privileged container", option)
+			s.failAt("security_opt", "%q cannot be combined with privileged: remove one of them", option)
 		case name == "no-new-privileges":
 			newPrivileges = !set
 		case value == "unconfined" && (name == "apparmor" || s.docker.Privileged), name == "label" && value == "disable":
@@ -176,12 +176,14 @@ func (s *service) disableSeccomp(option string) {
 	s.requirePrivilege("security_opt", allow.Unconfined, "true")
 }
 
-// knownCapabilities returns the canonical names of capabilities, and warns of those that nodes do not know.
+// knownCapabilities returns the canonical names of capabilities, and reports those that nodes do not know.
 func (s *service) knownCapabilities(key string, names []string) (known []string) {
 	for _, name := range names {
 		canonical := strings.TrimPrefix(strings.ToUpper(name), "CAP_")
 		if canonical == "ALL" || mesos.CapabilityInfo_Capability_value[canonical] != 0 {
 			known = append(known, canonical)
+		} else if key == "cap_drop" { // the container would keep the capability that was meant
+			s.failAt(key, "%q is not a capability: correct its name", name)
 		} else {
 			s.warnAt(key, "the capability %q is not supported", name)
 		}
@@ -212,14 +214,25 @@ func (s *service) takeLogging() {
 	}
 }
 
+// dispensableTmpfsOptions lists the unsupported options that restrict nothing.
+var dispensableTmpfsOptions = []string{
+	"defaults", "suid", "dev", "sync", "async", "dirsync", "mand", "nomand", "huge", "mpol", "inode32", "inode64",
+	"atime", "noatime", "diratime", "nodiratime", "relatime", "norelatime", "strictatime", "nostrictatime",
+	"private", "rprivate",
+}
+
 func (s *service) addTmpfs(key, target string, options []string) {
 	options = slices.DeleteFunc(options, func(option string) bool {
 		name, _, _ := strings.Cut(option, "=")
 		supported := slices.Contains([]string{
 			"size", "nr_inodes", "mode", "uid", "gid", "ro", "rw", "nosuid", "nodev", "exec", "noexec",
 		}, name)
-		if !supported && option != "" {
+		switch {
+		case supported || option == "":
+		case slices.Contains(dispensableTmpfsOptions, name):
 			s.warnAt(key, "the option %q of %s is not applied", option, target)
+		default:
+			s.failAt(key, "the option %q of %s is not supported: remove it", option, target)
 		}
 		return !supported
 	})

@@ -36,8 +36,8 @@ func (t *translator) applyFileModes() map[string]*Permissions {
 			if p.Mode&0o004 == 0 {
 				owner := cmp.Or(owners[item.Name], &p)
 				if owners[item.Name] = owner; p.UID != owner.UID || p.GID != owner.GID {
-					t.warn("volumes", "all users of a container can read %s, because the files of one mount cannot "+
-						"have different owners", filepath.Join(item.local, f.Path))
+					t.fail("volumes", "%s has another owner than the other private files of its mount: "+
+						"give them one owner, or mount it separately", filepath.Join(item.local, f.Path))
 					continue
 				}
 			}

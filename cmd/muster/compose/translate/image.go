@@ -45,7 +45,8 @@ func (s *service) takeImage() {
 	} else if _, interval, err := c.GetPullPolicy(); err == nil && interval > 0 && s.Kind == Service {
 		s.PullInterval, c.PullPolicy = interval, "" // any other policy is reported as unused
 	}
-	takeIf(&c.PullPolicy, types.PullPolicyMissing)
+	s.NeverPulls = c.PullPolicy == types.PullPolicyNever
+	takeIf(&c.PullPolicy, types.PullPolicyMissing, types.PullPolicyNever)
 }
 
 func (s *service) takeBuild() {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -106,7 +107,7 @@ func (s *service) disconnect() {
 }
 
 // takeNameServers applies the key dns. The node's name server forwards to these servers, so that the names of services
-// still resolve. A container that needs no such names queries them directly.
+// still resolve. A container that needs no such names, or is in the host network, queries them directly.
 func (s *service) takeNameServers() {
 	servers := take(&s.config.DNS)
 	direct := s.labels[composelabel.Networks] == ""
@@ -115,10 +116,8 @@ func (s *service) takeNameServers() {
 	}
 	switch {
 	case len(servers) == 0:
-	case len(s.services) == 1 && (direct || s.hostNetwork()):
+	case s.hostNetwork(), len(s.services) == 1 && direct:
 		s.parameter("dns", servers...)
-	case s.hostNetwork():
-		s.warnAt("dns", "is not applied in the host network, because the project's services would not resolve")
 	default:
 		for _, server := range servers {
 			if _, err := netip.ParseAddr(server); err != nil {
@@ -126,6 +125,38 @@ func (s *service) takeNameServers() {
 			} else {
 				s.addToLabel(composelabel.DNS, server)
 			}
+		}
+	}
+}
+
+// checkDriverOptions rejects the options with which Docker would make a network's containers less reachable.
+func (t *translator) checkDriverOptions(name string, n *types.NetworkConfig) {
+	if !slices.ContainsFunc(t.services, func(s *service) bool { return slices.Contains(s.networks, name) }) {
+		return
+	}
+	for _, option := range sortedKeys(n.DriverOpts) {
+		value, remedy := n.DriverOpts[option], ""
+		enabled, _ := strconv.ParseBool(value) // an invalid value is not taken for permission
+		switch strings.TrimPrefix(option, "com.docker.network.bridge.") {
+		case "enable_icc", "icc":
+			if !enabled {
+				remedy = "put the services into separate networks"
+			}
+		case "enable_ip_masquerade":
+			if !enabled {
+				remedy = "use `internal: true`"
+			}
+		case "host_binding_ipv4":
+			if value != "0.0.0.0" && value != "::" {
+				remedy = "write the address into each entry of ports"
+			}
+		case "gateway_mode_ipv4", "gateway_mode_ipv6", "inhibit_ipv4":
+			if value != "nat" && value != "nat-unprotected" && value != "false" {
+				remedy = "remove it, and publish only the ports that other machines may reach"
+			}
+		}
+		if remedy != "" {
+			t.fail("networks."+name+".driver_opts", "%s=%s is not supported: %s", option, value, remedy)
 		}
 	}
 }

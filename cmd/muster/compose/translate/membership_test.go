@@ -25,7 +25,7 @@ func TestNetworksBecomeLabels(t *testing.T) {
 		`network_mode: bridge`:                 {"networks:my_shop_docker0", "networks:my_shop_default", "!warning"},
 		`network_mode: default`:                {"networks:my_shop_docker0", "networks:my_shop_default"},
 		`dns: [b]`:                             {"error services.a.dns"},
-		`dns: [192.0.2.1], network_mode: host`: {"warning services.a.dns"},
+		`dns: [192.0.2.1], network_mode: host`: {"key:dns,value:192.0.2.1", "!warning"},
 
 		`networks: {x: {ipv4_address: 192.0.2.1}}`: {"addresses:my_shop_x=192.0.2.1", "has another address"},
 		`networks: {x: {ipv4_address: "::1"}}`:     {"error services.a.networks.x.ipv4_address"},

@@ -46,12 +46,16 @@ func (s *service) takeMounts() {
 		if b := v.Bind; b != nil {
 			take(&b.SELinux) // muster sets no SELinux labels, so there is nothing to relabel
 			take(&b.CreateHostPath)
+			takeIf(&b.Recursive, "enabled")
 			takeIf(&b.Propagation, types.PropagationRPrivate, types.PropagationPrivate,
 				types.PropagationRSlave, types.PropagationSlave) // the node's mounts always reach the container
 		}
 		switch {
-		case reservedTarget(m.target):
-			s.warnAt("volumes", "%s is not mounted: nothing can be mounted on /, or in /proc, /sys and /dev", m.target)
+		case reservedTarget(m.target) && m.target != "/" && path.Clean(source) == m.target:
+			s.warnAt("volumes", "%s is not mounted: the container has its own /proc, /sys and /dev", m.target)
+		case reservedTarget(m.target): // the mount would have stored data or hidden a path
+			s.failAt("volumes", "nothing can be mounted on /, or in /proc, /sys and /dev: remove the mount at %s, "+
+				"or give it another path", m.target)
 		case kind == types.VolumeTypeTmpfs:
 			s.takeTmpfsMount(m, v.Tmpfs)
 		case kind == types.VolumeTypeBind:

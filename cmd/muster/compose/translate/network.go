@@ -296,6 +296,7 @@ func (t *translator) takeNetworks() {
 		take(&n.External)
 		takeIf(&n.Driver, "bridge", "overlay")
 		t.checkNetworkDriver(name, &n)
+		t.checkDriverOptions(name, &n)
 		takeIf(&n.Ipam.Driver, "default")
 		if n.EnableIPv4 != nil && *n.EnableIPv4 {
 			take(&n.EnableIPv4)

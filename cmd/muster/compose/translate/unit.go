@@ -57,6 +57,7 @@ type Unit struct {
 	RollBack      bool                    // a failed update is to be rolled back
 	HealthyWithin time.Duration           // time after which Docker would consider a starting container unhealthy
 	PullInterval  time.Duration           // of a periodic pull_policy, or 0
+	NeverPulls    bool                    // pull_policy is never, and the image is not built
 	pullsAtUp     bool                    // pull_policy is always
 
 	WantsUnconfined bool // the file disables the seccomp filter; see Input.Unconfined

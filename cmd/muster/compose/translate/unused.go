@@ -16,14 +16,13 @@ const (
 	noOptions   = "a request for GPUs has no driver options"
 	notStored   = "labels are stored only for services"
 	useIngress  = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
-	noHooks     = "hooks do not run in jobs"
+	noHooks     = "hooks do not run in jobs, so put it into the command"
 )
 
 // harmless explains the unsupported keys that a service can usually run without. They are warnings. Every other unused
 // key is an error. A key here also covers the keys below it. Names and indexes are omitted from the paths.
 var harmless = map[string]string{
 	"services.attach":                       "`muster compose up` prints no logs",
-	"services.blkio_config":                 "disk I/O is not limited",
 	"services.build":                        notBuilt,
 	"services.cgroup":                       "each container has its own cgroup namespace",
 	"services.cgroup_parent":                "the node setting cgroups_root chooses the parent",
@@ -53,16 +52,11 @@ var harmless = map[string]string{
 	"services.oom_kill_disable":             "a container that exceeds its memory limit is killed",
 	"services.oom_score_adj":                useLimits,
 	"services.pids_limit":                   "the node setting pids_limit applies to all containers",
-	"services.post_start":                   noHooks,
-	"services.pre_stop":                     noHooks,
 	"services.pull_policy":                  "a node pulls an image that it lacks, or at every start with always",
 	"services.pull_refresh_after":           "a node pulls an image that it lacks, or at every start with always",
-	"services.storage_opt":                  "set disk in x-muster",
 	"services.tty":                          "a job has no terminal",
-	"services.umask":                        "set it in the command",
 	"services.userns_mode":                  "user namespaces are a setting of the node",
 	"services.uts":                          "use hostname",
-	"services.volumes.bind":                 "a container's mounts do not propagate to the node",
 	"services.volumes.volume.labels":        notStored,
 
 	"services.deploy.resources.reservations.devices": noOptions,
@@ -76,14 +70,20 @@ var harmless = map[string]string{
 	"networks.enable_ipv6": "containers have IPv6 where their node does, and use IPv4 among themselves",
 }
 
-// essential holds the advice for the unsupported keys that a service cannot work without. They are errors.
+// essential holds the advice for the unsupported keys that a service needs or is restricted by. They are errors.
 var essential = map[string]string{
+	"services.blkio_config":             "disk I/O cannot be limited, so remove the key",
 	"services.device_cgroup_rules":      "list the devices or their directory in devices",
 	"services.ipc":                      "remove the key, and set shm_size if the service only needs more shared memory",
 	"services.pid":                      "use host, or remove the key",
+	"services.post_start":               noHooks,
+	"services.pre_stop":                 noHooks,
 	"services.runtime":                  "containers run with runc",
+	"services.storage_opt":              "set disk in x-muster",
+	"services.umask":                    "set it in the command",
 	"services.use_api_socket":           "muster has no Docker API",
 	"services.volumes.bind.propagation": "a container's mounts cannot propagate to the node: use rslave to see the node's",
+	"services.volumes.bind.recursive":   "remove the key, and mount only the directories that the container may use",
 
 	"services.deploy.resources.reservations.generic_resources": "use devices for GPUs, or a placement constraint",
 }

@@ -1,0 +1,63 @@
+package translate
+
+import (
+	"slices"
+	"testing"
+
+	"muster/node/secrets/catalog"
+)
+
+func TestRestrictionsAreHonoredOrRejected(t *testing.T) {
+	for keys, want := range map[string][]string{
+		`blkio_config: {weight: 10}`:           {"error services.web.blkio_config"},
+		`storage_opt: {size: 1G}`:              {"error services.web.storage_opt"},
+		`cap_drop: [NET_RAWW]`:                 {"error services.web.cap_drop"},
+		`cap_add: [NET_RAWW]`:                  {"warning services.web.cap_add", "!error"},
+		`tmpfs: ["/t:noswap"]`:                 {"error services.web.tmpfs"},
+		`tmpfs: ["/t:noatime"]`:                {"warning services.web.tmpfs", "!error"},
+		`pull_policy: never`:                   {"!warning", "!error"},
+		`volumes: ["/dev/null:/proc/cmdline"]`: {"error services.web.volumes"},
+		`volumes: ["./data:/dev/data"]`:        {"error services.web.volumes"},
+		`volumes: ["/sys:/sys:ro"]`:            {"/sys is not mounted", "!error"},
+
+		`privileged: true, security_opt: [no-new-privileges]`: {"error services.web.security_opt"},
+		`volumes: [{type: bind, source: /srv, target: /srv, bind: {recursive: disabled}}]`: {
+			"error services.web.volumes.bind.recursive"},
+	} {
+		expect(t, keys, describe(t, "services: {web: {image: app, "+keys+"}}", nil), want)
+	}
+
+	p, _ := translateWeb(t, "pull_policy: never", nil)
+	if !p.Units[0].NeverPulls {
+		t.Error("pull_policy never was dropped")
+	}
+}
+
+func TestRestrictiveDriverOptionsAreRejected(t *testing.T) {
+	for option, want := range map[string]string{
+		`enable_icc: "false"`:           "error",
+		`enable_ip_masquerade: "false"`: "error",
+		`host_binding_ipv4: 127.0.0.1`:  "error",
+		`gateway_mode_ipv4: isolated`:   "error",
+		`enable_icc: "true"`:            "!error",
+		`host_binding_ipv4: 0.0.0.0`:    "!error",
+		`name: br0`:                     "!error",
+	} {
+		file := "services: {web: {image: app}}\nnetworks: {default: {driver_opts: {com.docker.network.bridge." + option + "}}}"
+		expect(t, option, describe(t, file, nil), []string{want + " networks.default.driver_opts"})
+	}
+}
+
+func TestPrivateFilesOfSeveralOwnersAreRejected(t *testing.T) {
+	loaded, err := load(`services: {web: {image: app, volumes: ["./keys:/keys:ro"]}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := input(loaded)
+	in.Read = func(string) (catalog.Content, error) { return catalog.Content{{Path: "a"}, {Path: "b"}}, nil }
+	in.Stat = func(file string) (Permissions, error) {
+		return Permissions{Mode: 0o600, UID: slices.Index([]string{"/project/keys/a", "/project/keys/b"}, file)}, nil
+	}
+	p, err := Translate(in)
+	expect(t, "two owners", describeResult(t, p, err), []string{"error volumes: /project/keys/b has another owner"})
+}
