@@ -116,7 +116,8 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 				p.record.Volumes, p.record.Vacated = append(p.record.Volumes, v), record.Vacated
 			}
 		} else if group != u.project.Group && !cli.HasStatus(err, http.StatusForbidden) {
-			warnf(u.cmd, "cannot check whether the project %s has volumes of this one: %v", group[1:], err)
+			return nil, fmt.Errorf("cannot check whether the new volumes have data in the project %s: %w\n"+
+				"Try again, or use --separate-volumes to start empty", group[1:], err)
 		}
 	}
 	delete(others, u.project.Name)

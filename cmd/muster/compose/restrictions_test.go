@@ -8,10 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/imageclient"
 	"muster/isolate/image/format"
 	"muster/node/client"
+	"muster/node/secrets/catalog"
 )
 
 // connectedUpdate returns an update that sends its requests to the test's fakeCluster.
@@ -52,5 +54,17 @@ func TestPullPolicyNeverNeedsPushedImage(t *testing.T) {
 		if (err != nil) != c.rejected || (c.rejected && !strings.Contains(err.Error(), "muster image push")) {
 			t.Errorf("%+v: got %v", c, err)
 		}
+	}
+}
+
+func TestNewVolumesNeedTheRecordsOfOtherProjects(t *testing.T) {
+	cluster, record := fakeCluster(t), "/old"+translate.RecordSuffix
+	cluster.HandleFunc(catalog.Config.Path(), respond(http.StatusOK, `{"items": [{"name": "`+record+`"}]}`))
+	cluster.HandleFunc(catalog.Config.Path()+record, respond(http.StatusUnprocessableEntity, `{}`))
+
+	u := connectedUpdate(t)
+	u.project = &translate.Project{Name: "shop", Group: "/shop", NewVolumes: []*storage.Volume{{}}}
+	if err := u.checkOtherProjects(); err == nil || !strings.Contains(err.Error(), "--separate-volumes") {
+		t.Errorf("got %v, want an error with the remedy", err)
 	}
 }

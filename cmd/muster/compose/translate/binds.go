@@ -86,7 +86,6 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 		return
 	default:
 		v.stored, m.subpath, v.imported = nil, "", &storage.Import{Pending: true, File: isFile}
-		s.warnOfHiddenBinds(m)
 	}
 	deployed, exists := s.Deployed[s.ID]
 	if exists && IsOutdated(deployed.Labels) && mounted == nil && !hasFiles && !m.readOnly {
@@ -102,7 +101,6 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 // addConfigBind mounts local files as a config. err is the error from reading them.
 func (s *service) addConfigBind(m mount, config Item, err error) {
 	m.config, m.subpath = config.Name, ""
-	s.warnOfHiddenBinds(m)
 	if err == nil {
 		err = s.addItem(config)
 	}
@@ -148,13 +146,6 @@ func (s *service) nestsReadOnly(m mount) bool {
 		targets = append(targets, path.Join("/", r.Target))
 	}
 	return slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(target, m.target+"/") })
-}
-
-func (s *service) warnOfHiddenBinds(m mount) {
-	for _, inner := range s.innerBinds(&volume{source: m.source}) {
-		s.warnAt("volumes", "%s has only the local files of %s, not the data of the %s",
-			m.target, m.source.Name, inner.Source())
-	}
 }
 
 // fileName matches the names of configuration files, scripts and certificates. Any other missing path becomes a

@@ -203,7 +203,15 @@ func (s *service) labelDependencies(needs []Dependency) {
 
 func (s *service) takeRestartPolicy() {
 	c := s.config
-	switch s.takeRestart() {
+	policy, limit := s.takeRestart()
+	_, overridden := s.extra["restartPolicy"]
+	if limit > 0 && policy == "on-failure" && !overridden {
+		s.fields["maxRestarts"] = limit
+	} else if limit > 0 {
+		s.warn(s.key, "the limit of %d restarts applies only with on-failure: their delay grows instead", limit)
+	}
+
+	switch policy {
 	case "no", "false":
 		// An instance on an unreachable node may have exited, so a replacement could be a second run.
 		s.fields["restartPolicy"], s.fields["unreachableStrategy"] = definition.RestartNever, "disabled"
@@ -266,7 +274,8 @@ func (s *service) takeInitSteps() {
 			step.Image = image
 		}
 		if !take(&hook.PerReplica) && s.several() {
-			s.warnAt(fmt.Sprintf("pre_start[%d].per_replica", i), "false is not supported: the hook runs for every instance")
+			s.failAt(fmt.Sprintf("pre_start[%d].per_replica", i), "false is not supported with several containers: set it "+
+				"to true, or depend on a service that runs the command, with service_completed_successfully")
 		}
 		for n, secret := range hook.Secrets { // the loader sets this default only for the service
 			hook.Secrets[n].Target = cmp.Or(secret.Target, "/run/secrets/"+secret.Source)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -36,7 +37,8 @@ func (s *service) takeTriggers(triggers *types.TriggerConfig) {
 		}
 		s.setSchedule("triggers.schedule", schedule.Cron, cmp.Or(schedule.Timezone, "UTC"))
 		if schedule.Concurrency == "queue" {
-			s.warnAt("triggers.schedule.concurrency", "queue is not supported: a run is skipped while another is active")
+			s.failAt("triggers.schedule.concurrency", "queue is not supported: use forbid, which skips a run while "+
+				"another is active")
 		}
 		if schedule.MissedFires == "skip" {
 			s.schedule["startingDeadlineSeconds"] = 60
@@ -83,8 +85,12 @@ func (s *service) finishJob() {
 	if constraints != nil {
 		run["placement"] = jobs.Placement{Constraints: constraints}
 	}
-	if policy := s.takeRestart(); policy != "" && policy != "no" && policy != "false" {
-		run["restart"] = jobs.Restart{Policy: jobs.OnFailure}
+	if policy, limit := s.takeRestart(); policy != "" && policy != "no" && policy != "false" {
+		restart := jobs.Restart{Policy: jobs.OnFailure}
+		if limit > 0 {
+			restart.Attempts = int(min(limit, math.MaxInt32-1)) + 1 // the first attempt is not a restart
+		}
+		run["restart"] = restart
 	}
 	run = s.toJSON(run)
 	s.applyExtension(run)

@@ -108,3 +108,22 @@ func (t *translator) absorbBinds() {
 		}
 	}
 }
+
+// checkHiddenBinds rejects a mount that gets the local files of a directory, while a part of that directory has its
+// data in another volume. A backup of that mount would lack the data. All volumes must have been placed.
+func (s *service) checkHiddenBinds() {
+	for _, m := range s.mounts {
+		getsLocalFiles := m.config != "" || (m.volume != nil && m.volume.imported != nil)
+		if !getsLocalFiles {
+			continue
+		}
+		for _, inner := range s.Storage.Volumes {
+			_, inside := bindBelow(inner.Source(), m.source)
+			mountsInner := func(other mount) bool { return other.volume != nil && other.volume.stored == inner }
+			if inside && !inner.IsFile() && !slices.ContainsFunc(s.mounts, mountsInner) {
+				s.failAt("volumes", "%s would have the local files of %s, but not the data of the %s: mount that too, "+
+					"or mount a directory that does not contain it", m.target, m.source.Name, inner.Source())
+			}
+		}
+	}
+}

@@ -61,3 +61,38 @@ func TestPrivateFilesOfSeveralOwnersAreRejected(t *testing.T) {
 	p, err := Translate(in)
 	expect(t, "two owners", describeResult(t, p, err), []string{"error volumes: /project/keys/b has another owner"})
 }
+
+func TestWorkRunsAsOftenAsTheFileSays(t *testing.T) {
+	const job, scheduled = "deploy: {mode: replicated-job}, ", `x-muster: {schedule: "@daily"}`
+	for keys, want := range map[string][]string{
+		job + `restart: "on-failure:2"`:      {"attempts:3", "!warning"},
+		job + `restart: on-failure`:          {"ON_FAILURE", "!attempts"},
+		job + `post_start: [{command: [a]}]`: {"error services.web.post_start"},
+		job + `pre_stop: [{command: [a]}]`:   {"error services.web.pre_stop"},
+
+		`scale: 2, pre_start: [{command: [a]}]`:                    {"error services.web.pre_start[0].per_replica"},
+		`scale: 2, pre_start: [{command: [a], per_replica: true}]`: {"initSteps", "!warning"},
+
+		`depends_on: {cron: {condition: service_completed_successfully}}`: {"error services.web.depends_on.cron"},
+		`depends_on: [cron]`: {"warning services.web.depends_on.cron", "!error"},
+	} {
+		file := "services: {cron: {image: app, " + scheduled + "}, web: {image: app, " + keys + "}}"
+		expect(t, keys, describe(t, file, nil), want)
+	}
+
+	const queued = `jobs: {report: {image: app, triggers: {schedule: [{cron: "0 4 * * *", concurrency: queue}]}}}`
+	expect(t, queued, describe(t, queued, nil), []string{"error jobs.report.triggers.schedule.concurrency"})
+}
+
+func TestMountOfLocalFilesMustNotHideVolume(t *testing.T) {
+	const db, hidden = `db: {volumes: ["./html/db:/v"]}`, "but not the data of the bind mount"
+	for backup, want := range map[string]string{
+		`{volumes: ["./html:/b"]}`:                            hidden,
+		`{volumes: ["./html:/b:ro"], deploy: {mode: global}}`: hidden,
+		`{volumes: ["./html:/b", "./html/db:/b/db"]}`:         "!error",
+	} {
+		c := newFakeCluster()
+		expect(t, db, c.up(t, db), []string{"!error"})
+		expect(t, backup, c.up(t, db+", backup: "+backup), []string{want})
+	}
+}

@@ -142,6 +142,10 @@ func (s *service) takeDependencies() {
 			continue
 		}
 		switch need.Unit = other.Unit; {
+		case other.Kind == Triggered && need.Required && need.Condition == types.ServiceConditionCompletedSuccessfully:
+			s.failAt("depends_on."+name, "cannot wait for %s, which runs only on a schedule or on request: "+
+				"remove the dependency, or depend on a copy without a schedule", name)
+			continue
 		case other.Kind == Triggered:
 			s.warnAt("depends_on."+name, "has no effect, because %s runs only on a schedule or on request", name)
 			continue
@@ -167,6 +171,7 @@ func (s *service) translate() {
 	s.recordImage()
 	s.addMarks()
 	s.addMounts()
+	s.checkHiddenBinds()
 	s.takeSecretsAndConfigs()
 	container := map[string]any{"type": definition.DockerContainer, "docker": &s.docker}
 	if len(s.volumeMounts) > 0 {
@@ -270,27 +275,21 @@ func seconds(d *types.Duration, fallback float64) float64 {
 	return float64(*d) / 1e9
 }
 
-// takeRestart returns the restart policy in the terms of the key restart, or "" if there is none.
-func (s *service) takeRestart() string {
+// takeRestart returns the restart policy in the terms of the key restart, or "" if there is none. It also returns the
+// maximum number of restarts, or 0.
+func (s *service) takeRestart() (policy string, limit uint64) {
 	policy, attempts, _ := strings.Cut(take(&s.config.Restart), ":")
 	limit, err := strconv.ParseUint(cmp.Or(attempts, "0"), 10, 31)
 	if err != nil {
 		s.failAt("restart", "got %q, expected a number of attempts", attempts)
 	}
-	key := "restart"
 	if p := s.config.Deploy.RestartPolicy; p != nil {
 		condition := cmp.Or(take(&p.Condition), "any")
 		policy = cmp.Or(map[string]string{"any": "always", "none": "no"}[condition], condition)
-		key, limit = "deploy.restart_policy.max_attempts", *cmp.Or(take(&p.MaxAttempts), new(uint64))
-	}
-	_, overridden := s.extra["restartPolicy"]
-	if limit > 0 && policy == "on-failure" && s.Kind == Service && !overridden {
-		s.fields["maxRestarts"] = limit
-	} else if limit > 0 {
-		s.warnAt(key, "the limit of %d attempts is not applied: the delay between restarts grows instead", limit)
+		limit = *cmp.Or(take(&p.MaxAttempts), new(uint64))
 	}
 	if !slices.Contains([]string{"", "no", "false", "always", "unless-stopped", "on-failure"}, policy) {
 		s.failAt("restart", "got %q, expected no, always, on-failure or unless-stopped", policy)
 	}
-	return policy
+	return policy, limit
 }
