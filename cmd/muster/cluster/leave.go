@@ -58,7 +58,8 @@ func leaveCommand() *cobra.Command {
 hands over that role. Its membership is then removed, and its daemon exits. A context from
 "muster login" never selects another machine.
 
-The node must have no running tasks. Use --drain to stop them first.
+The node must have no running tasks. Use --drain to stop them first. If it has volumes, a script
+must pass --yes.
 
 The command warns if an absent node could no longer find the cluster, if clients would lose the API,
 or if sites would lose their last relay.`
@@ -83,6 +84,12 @@ func approveLeaving(c *cobra.Command, nodes *client.Client, self apitypes.NodeVi
 	}
 	mayLoseData := warnAboutLeavingVolumes(c, nodes)
 	warnAboutRemoval(c, nodes, string(self.Peer))
+
+	// A script that retires machines does not read the warning, and may erase the disk next.
+	if mayLoseData && !cli.IsInteractive(c) && !cli.IsConfirmed(c) && !cli.IsDryRun(c) {
+		return fmt.Errorf("%s has not left, because it may have the only current copy of a volume: "+
+			"move the volumes, or add --yes to leave their data behind", self.Name)
+	}
 
 	approve := cli.Approve
 	if isOtherMachine || mayLoseData {

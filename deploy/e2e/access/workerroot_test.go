@@ -69,7 +69,7 @@ container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`
 	checkCLI(other, root, "node deactivate "+other.Name, "ok")
 	checkCLI(other, root, "node reactivate "+other.Name, "ok")
 	checkCLI(other, root, "node drain --deadline 0s "+other.Name, "ok")
-	checkCLI(other, root, "node leave --drain", "ok.*has left")
+	checkCLI(other, root, "node leave --drain --yes", "ok.*has left")
 
 	archive, err := os.ReadFile(filepath.Join(dir, "db.tar.zst"))
 	if err != nil {

@@ -47,6 +47,10 @@ func TestShopKeepsItsDataAfterLeavingAndAfterLosingItsCluster(t *testing.T) {
 		e2e.ExpectStart(t, l.shared, name, 1, true)
 	}
 	out, err := exec.Command(shop.Muster, "node", "leave", "--drain", "--api", shop.API()).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "add --yes") {
+		t.Fatalf("without --yes, got %v: %s", err, out)
+	}
+	out, err = exec.Command(shop.Muster, "node", "leave", "--drain", "--yes", "--api", shop.API()).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "latest data of /db, /till") {
 		t.Fatalf("got %v: %s", err, out)
 	}
