@@ -279,7 +279,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 			{"POST", membership.TokensPath, `{"role":"worker"}`, guess, 403},
 			{"POST", membership.TokensPath, `{"role":"worker"}`, framework, 403},
 			{"POST", membership.TokensPath, `{"role":"voter"}`, ops, 403},
-			{"POST", membership.TokensPath, `{}`, ops, 403},
+			{"POST", membership.TokensPath, `{"role":"any"}`, ops, 403},
 			{"DELETE", membership.TokensPath + "/00000000", "", "", 403},
 			{"DELETE", victim, "", "", 403},
 			{"DELETE", victim, "", guess, 403},

@@ -128,8 +128,8 @@ func TestStolenCredentials(t *testing.T) {
 		"a voter's keys": func(t *testing.T) {
 			only(t, c.thief[registry.RoleVoter].endpoint(c.mesh.ID(), peers.HTTPProtocol), claimRoot(""), readCAKey)
 		},
-		"a join token for workers": joinAsVoter(registry.RoleWorker, false),
-		"another join token":       joinAsVoter(registry.RoleAny, true),
+		"a join token for workers":                    joinAsVoter(registry.RoleWorker, false),
+		"a join token with the role `any` or `voter`": joinAsVoter(registry.RoleAny, true),
 		"a decrypted snapshot": func(t *testing.T) {
 			var key []byte
 			c.quorum.Read(func(s *registry.State) { _, key = s.IssuingCA() })
