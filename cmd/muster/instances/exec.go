@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -170,7 +169,7 @@ func (f *execFlags) prepare(c *cobra.Command, nodes *client.Client, s selection,
 
 // runOnAll runs the command for each target. A failure does not stop the others, but an interrupt does.
 func (f *execFlags) runOnAll(c *cobra.Command, targets []*execTarget, exec execFunc, asJSON bool) error {
-	var mu sync.Mutex
+	var shared output.SharedOutput
 	var g errgroup.Group
 	g.SetLimit(f.parallel)
 	for _, t := range targets {
@@ -184,8 +183,8 @@ func (f *execFlags) runOnAll(c *cobra.Command, targets []*execTarget, exec execF
 				err = exec(t, taskclient.Session{Stdout: &stdout, Stderr: &stderr})
 				t.Stdout, t.Stderr = stdout.String(), stderr.String()
 			default:
-				stdout := &output.LogWriter{To: c.OutOrStdout(), Lock: &mu, Prefix: t.label + "  "}
-				stderr := &output.LogWriter{To: c.ErrOrStderr(), Lock: &mu, Prefix: t.label + "  "}
+				stdout := &output.LogWriter{To: c.OutOrStdout(), Shared: &shared, Prefix: t.label + "  "}
+				stderr := &output.LogWriter{To: c.ErrOrStderr(), Shared: &shared, Prefix: t.label + "  "}
 				err = cmp.Or(exec(t, taskclient.Session{Stdout: stdout, Stderr: stderr}), stdout.Flush(), stderr.Flush())
 			}
 			if err != nil {

@@ -56,10 +56,12 @@ type Printer struct {
 	queues map[string]*queue // only the caller's goroutine uses the map
 
 	slots     chan struct{} // holds a value for each read in progress
-	mu        sync.Mutex    // serializes output
+	shared    output.SharedOutput
 	hasOutput atomic.Bool
-	warned    sync.Map               // the texts that Warn has printed
-	skipped   map[[2]string][]string // task IDs by name and cause; guarded by mu
+	warned    sync.Map // the texts that Warn has printed
+
+	mu      sync.Mutex
+	skipped map[[2]string][]string // task IDs by name and cause; guarded by mu
 }
 
 // NewPrinter returns a Printer that has printed nothing.
@@ -75,9 +77,11 @@ func (p *Printer) HasOutput() bool { return p.hasOutput.Load() }
 
 // Notef prints a message to standard error, between two lines of output.
 func (p *Printer) Notef(format string, args ...any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	output.Notef(p.cmd, "muster: "+format, args...)
+	// If the output fails, the next line of a task reports that.
+	_ = p.shared.Do(p.cmd.ErrOrStderr(), func() error {
+		output.Notef(p.cmd, "muster: "+format, args...)
+		return nil
+	})
 }
 
 // Run prints the sources that list returns. With Follow, it repeats that until list reports that there will be no more
@@ -93,6 +97,9 @@ func (p *Printer) Run(list func() (sources []Source, more bool, err error)) erro
 		if sources, err = p.follow(sources, list); err == nil {
 			p.readAll(sources, nil, true)
 		}
+	}
+	if finishErr := p.shared.Finish(); err == nil {
+		err = finishErr
 	}
 	if p.Follow && p.cmd.Context().Err() != nil { // Ctrl-C is the normal way to stop following
 		return nil
@@ -253,9 +260,7 @@ func (q *queue) read(tail *int, last bool) {
 		r.print(to, tail, last || r.Done)
 		continues := i < len(open)-1 && (p.Layout == Merged || r.Replaced) // a replica's tail spans its restarts
 		if tail != nil && !continues {
-			p.mu.Lock()
-			r.err = errors.Join(r.err, tails[0].flush(), tails[1].flush())
-			p.mu.Unlock()
+			r.err = errors.Join(r.err, p.shared.Do(tails[0].to, tails[0].flush), p.shared.Do(tails[1].to, tails[1].flush))
 		}
 	}
 }

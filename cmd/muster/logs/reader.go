@@ -60,7 +60,7 @@ func (p *Printer) newReader(s Source) *reader {
 	}
 	for _, one := range r.streams {
 		if one.out.Pattern = p.Grep; p.Layout != Plain || p.Timestamps || s.Prefix != "" {
-			one.out.Lock = &p.mu
+			one.out.Shared = &p.shared
 		}
 	}
 	return r
@@ -96,6 +96,9 @@ func (r *reader) print(to [2]io.Writer, tail *int, final bool) {
 	for i := 0; final && i < len(r.streams); i++ {
 		err = cmp.Or(err, r.streams[i].out.Flush())
 	}
+	if err == nil && !final && tail == nil { // a tail is printed later, as whole lines
+		err = r.printUnfinished()
+	}
 	switch {
 	case err == nil || ctx.Err() != nil:
 		err = nil
@@ -106,6 +109,15 @@ func (r *reader) print(to [2]io.Writer, tail *int, final bool) {
 		p.Notef("warning: %s: %v", r.Name, cli.DescribeError(err, p.nodes))
 	}
 	r.finished, r.err = r.Done, err
+}
+
+func (r *reader) printUnfinished() error {
+	for _, s := range r.streams {
+		if err := s.out.PrintUnfinished(time.Now()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copyNew prints the output since the previous call. After an error, another call continues at the same place.

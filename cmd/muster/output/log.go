@@ -2,12 +2,11 @@ package output
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"os"
 	"regexp"
 	"strings"
-	"sync"
+	"time"
 	"unicode/utf8"
 
 	"golang.org/x/term"
@@ -18,6 +17,8 @@ const resetColors = "\x1b[0m"
 var (
 	harmless   = regexp.MustCompile(`\x1b\[[0-9;:]{0,64}m|\r\n`) // a color sequence, or the end of a line
 	unfinished = regexp.MustCompile(`(\x1b(\[[0-9;:]{0,64})?|\r)$`)
+
+	leadingNewline = regexp.MustCompile(`^\r?\n`)
 )
 
 // IsTerminal reports whether w is a terminal.
@@ -52,18 +53,23 @@ func escapeLog(text string) string {
 // maxLine is the length at which a LogWriter breaks a line that it would otherwise have to buffer.
 const maxLine = 16 << 20
 
+// unfinishedLineDelay is how long a LogWriter waits for the end of a line before PrintUnfinished prints its beginning.
+const unfinishedLineDelay = 500 * time.Millisecond
+
 // LogWriter copies a task's output with EscapeLog applied. The caller must call Flush at the end.
 type LogWriter struct {
 	To io.Writer
-	// Lock is shared by all writers to the same output. With a Lock or a Pattern, only complete lines are written.
-	Lock    *sync.Mutex
-	Prefix  string         // of each line; it needs a Lock
+	// Shared is common to all writers to the same output. With it or a Pattern, Write prints only complete lines.
+	Shared  *SharedOutput
+	Prefix  string         // of each line; it needs Shared
 	Pattern *regexp.Regexp // selects the lines to write [all]
 
-	rest []byte
+	rest      []byte
+	heldSince time.Time // when PrintUnfinished first saw the current line
+	inLine    bool      // the beginning of the current line has been printed
 }
 
-func (l *LogWriter) writesLines() bool { return l.Lock != nil || l.Pattern != nil }
+func (l *LogWriter) writesLines() bool { return l.Shared != nil || l.Pattern != nil }
 
 func (l *LogWriter) Write(b []byte) (int, error) {
 	l.rest = append(l.rest, b...)
@@ -77,7 +83,23 @@ func (l *LogWriter) Write(b []byte) (int, error) {
 	case end < maxLine:
 		return len(b), nil
 	}
-	return len(b), l.print(end)
+	return len(b), l.printLines(end)
+}
+
+// PrintUnfinished prints a line whose end is overdue, such as a prompt or a progress bar. The caller must call it
+// regularly, whenever it has written all available output. If another writer prints before the line is complete, the
+// rest appears on a line of its own. A Pattern applies to whole lines, so a writer with one keeps waiting.
+func (l *LogWriter) PrintUnfinished(now time.Time) error {
+	if l.Shared == nil || l.Pattern != nil || len(l.rest) == 0 {
+		return nil
+	}
+	if l.heldSince.IsZero() {
+		l.heldSince = now
+	}
+	if now.Sub(l.heldSince) < unfinishedLineDelay {
+		return nil
+	}
+	return l.print(l.take(completeLength(l.rest)))
 }
 
 // completeLength returns the length of text without a final, incomplete character or color sequence.
@@ -91,31 +113,78 @@ func completeLength(text []byte) int {
 }
 
 // Flush writes the remaining output.
-func (l *LogWriter) Flush() error { return l.print(len(l.rest)) }
+func (l *LogWriter) Flush() error { return l.printLines(len(l.rest)) }
 
-// print writes the first n buffered bytes.
-func (l *LogWriter) print(n int) error {
+// take removes the first n bytes from the buffer.
+func (l *LogWriter) take(n int) []byte {
 	text := l.rest[:n]
-	if l.rest = bytes.Clone(l.rest[n:]); l.writesLines() {
-		text = l.formatLines(text)
+	l.rest = bytes.Clone(l.rest[n:])
+	return text
+}
+
+// printLines writes the first n buffered bytes. A writer of lines adds a missing newline.
+func (l *LogWriter) printLines(n int) error {
+	text := l.take(n)
+	l.heldSince = time.Time{}
+	if l.writesLines() && (n > 0 || l.inLine) && !bytes.HasSuffix(text, []byte("\n")) {
+		text = append(text, '\n')
 	}
+	return l.print(text)
+}
+
+func (l *LogWriter) print(text []byte) error {
 	if len(text) == 0 {
 		return nil
 	}
-	if l.Lock != nil {
-		l.Lock.Lock()
-		defer l.Lock.Unlock()
+	if l.Shared == nil {
+		return l.write(l.formatLines(text, false))
+	}
+
+	l.Shared.mu.Lock()
+	defer l.Shared.mu.Unlock()
+	resumes := l.Shared.resumeLine(l)
+	wasBroken := l.inLine && !resumes
+	l.inLine = !bytes.HasSuffix(text, []byte("\n"))
+	if wasBroken { // the line already has a newline
+		text = text[len(leadingNewline.Find(text)):]
+	}
+	text = l.formatLines(text, resumes)
+	if len(text) == 0 {
+		return nil
+	}
+
+	if err := l.Shared.breakLine(l.To); err != nil {
+		return err
+	}
+	if l.inLine {
+		l.Shared.open = append(l.Shared.open, openLine{l, l.To})
+	}
+	return l.write(text)
+}
+
+func (l *LogWriter) write(text []byte) error {
+	if len(text) == 0 {
+		return nil
 	}
 	_, err := io.WriteString(l.To, EscapeLog(l.To, string(text)))
 	return err
 }
 
-func (l *LogWriter) formatLines(text []byte) (out []byte) {
+// formatLines applies the pattern and the prefix. If resumes is set, the first line already has its prefix.
+func (l *LogWriter) formatLines(text []byte, resumes bool) (out []byte) {
+	if !l.writesLines() {
+		return text
+	}
 	prefix := Escape(l.Prefix)
 	for line := range bytes.Lines(text) {
-		if line = bytes.TrimSuffix(line, []byte("\n")); l.Pattern == nil || l.Pattern.Match(line) {
-			out = fmt.Appendf(out, "%s%s\n", prefix, line)
+		if l.Pattern != nil && !l.Pattern.Match(bytes.TrimSuffix(line, []byte("\n"))) {
+			continue
 		}
+		if !resumes {
+			out = append(out, prefix...)
+		}
+		out = append(out, line...)
+		resumes = false
 	}
 	return out
 }
