@@ -98,6 +98,12 @@ func FieldsOf(raw map[string]any) (Fields, error) {
 	return f, v.err()
 }
 
+// MapsPortsWithoutNetwork reports whether the fields have port mappings, but name no network.
+func (f Fields) MapsPortsWithoutNetwork() bool {
+	container, _ := f["container"].(map[string]any)
+	return nonEmpty(container["portMappings"]) && !nonEmpty(f["networks"])
+}
+
 // New returns the App that the fields define, with all defaults. If the definition is invalid, the error is of type
 // Errors.
 func (f Fields) New() (*App, error) {

@@ -256,6 +256,9 @@ func buildDefinition(s *services.Scheduler, id string, raw map[string]any, merge
 	}
 	f["id"] = id
 	if old != nil && merge {
+		if old.NetworkMode() == definition.HostNetwork && f.MapsPortsWithoutNetwork() {
+			return nil, errMappingsOnHost(id)
+		}
 		return f.Merge(old)
 	}
 	if version != "" {

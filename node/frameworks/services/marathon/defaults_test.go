@@ -115,3 +115,23 @@ func TestServiceWithVolumesKeepsItsUserWithoutAnImage(t *testing.T) {
 		}...)
 	}
 }
+
+func TestPortMappingsWithoutNetworksAreNotDropped(t *testing.T) {
+	const mapped = `"container":{"docker":{"image":"x"},"portMappings":[{"containerPort":80}]}`
+	const deprecated = `"container":{"docker":{"image":"x","portMappings":[{"containerPort":80}]}}`
+	const bridge = `"networks":[{"mode":"container/bridge"}]`
+	api, _ := startAPIWithPolicy(t, nil, placementtest.Policy(&placementtest.Cluster{}))
+	for _, e := range []exchange{
+		{"POST /v2/apps", `{"id":"/a",` + mapped + `}`, 201, bridge},
+		{"POST /v2/apps", `{"id":"/b","networks":[],` + deprecated + `}`, 201, `"containerPort":80`},
+		{"POST /v2/apps", `{"id":"/c","portDefinitions":[{}],` + mapped + `}`, 422, "remove portDefinitions"},
+		{"PUT /v2/apps/a?force=true", `{` + deprecated + `}`, 200, "deploymentId"},
+
+		{"POST /v2/apps", `{"id":"/host","container":{"docker":{"image":"x"}}}`, 201, `"networks":[{"mode":"host"}]`},
+		{deployFiles, `[{"id":"/host",` + mapped + `}]`, 422, "no effect in the host network"},
+		{"PUT /v2/apps/host?force=true", `{` + mapped + `}`, 422, "no effect in the host network"},
+		{deployFiles, `[{"id":"/host",` + bridge + `,` + mapped + `}]`, 200, "deploymentId"},
+	} {
+		expect(t, api, e)
+	}
+}

@@ -146,7 +146,8 @@ func indexClaims(s *services.Scheduler) claims.Index {
 }
 
 // parseService parses an app or pod. The service of a restricted tenant gets the bridge network by default. Port
-// definitions exist only in the host network, so they select it.
+// definitions exist only in the host network, so they select it. Port mappings select the bridge network, whereas
+// Marathon drops them (api/v2/AppNormalization.scala, maybeDropPortMappings).
 func parseService(s *services.Scheduler, raw map[string]any, pod bool) (_ *definition.App, err error) {
 	fields := definition.Fields(maps.Clone(raw))
 	if !pod {
@@ -160,14 +161,30 @@ func parseService(s *services.Scheduler, raw map[string]any, pod bool) (_ *defin
 		list, isList := fields[field].([]any)
 		return fields[field] == nil || isList && len(list) == 0
 	}
-	if old := s.App(id); omits("networks") && omits("portDefinitions") &&
-		s.Policy().Directory().DefaultsToBridge(id, old != nil, old != nil && old.NetworkMode() == definition.HostNetwork) {
+	old := s.App(id)
+	onHost := old != nil && old.NetworkMode() == definition.HostNetwork
+	mapsPorts := !pod && fields.MapsPortsWithoutNetwork()
+	if mapsPorts && onHost {
+		return nil, errMappingsOnHost(id)
+	}
+	if mapsPorts && !omits("portDefinitions") {
+		return nil, invalid("/container/portMappings", "cannot be used together with portDefinitions, unless networks is "+
+			"set: remove portDefinitions to use the bridge network, or portMappings to use the host network")
+	}
+	defaultsToBridge := mapsPorts || s.Policy().Directory().DefaultsToBridge(id, old != nil, onHost)
+	if omits("networks") && omits("portDefinitions") && defaultsToBridge {
 		fields["networks"] = []any{map[string]any{"mode": definition.BridgeNetwork}}
 	}
 	if pod {
 		return definition.PodOf(fields)
 	}
 	return fields.New()
+}
+
+// errMappingsOnHost rejects port mappings for a service that is in the host network. Moving it could cut off its clients.
+func errMappingsOnHost(id string) error {
+	return invalid("/container/portMappings", "have no effect in the host network, which %s uses: remove them, or move "+
+		"the service with `networks: [{mode: container/bridge}]`", id)
 }
 
 // confineBackup lets a user in a group use the service's own backup settings, or S3 with a secret of the group.
