@@ -111,7 +111,7 @@ func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 	case sl.current == nil:
 		sl.current = i
 	default: // for example, an unreachable instance has returned after it was replaced
-		if sv.compareValue(i, sl.current) > 0 {
+		if cmp.Or(compareFiles(i, sl.current), sv.compareValue(i, sl.current)) > 0 {
 			i, sl.current = sl.current, i
 		}
 		c.leaving = append(c.leaving, i)

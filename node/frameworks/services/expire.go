@@ -45,8 +45,11 @@ func (u updater) expireInstance(i *Instance) {
 }
 
 // mayExpunge reports whether an instance has been unreachable long enough to be forgotten. One that has no ready
-// replacement is kept, so that it continues if its agent returns.
+// replacement is kept, so that it continues if its agent returns. So is one whose files would otherwise be deleted.
 func (u updater) mayExpunge(i *Instance) bool {
+	if u.awaitsReturn(i) {
+		return false
+	}
 	deadline := i.Unreachable.Add(i.RebootWait).Add(seconds(u.Active.UnreachableStrategy.ExpungeAfter))
 	return i.Inactive(u.now, u.Active) && !u.now.Before(deadline) && (i.Spare || u.hasReadyTwin(i))
 }

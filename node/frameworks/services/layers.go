@@ -46,14 +46,17 @@ func keepsLayers(a *definition.App) bool {
 	return optionsOf(a).KeepLayers && a.Pod == nil && !a.HasCustomExecutor() && a.Image() != ""
 }
 
-// freeLayer returns a replica's layer if a new task of a definition can use it, or else nil.
+// freeLayer returns a replica's layer if a new task of a definition can use it, or else nil. A replica that was stopped
+// during an outage has two, of which it prefers the one on an available node.
 func (sv *Service) freeLayer(a *definition.App, of location) (found *layer) {
 	candidates := sv.placedLayers.atIndex[of.index]
 	if a.IsGlobal() {
 		candidates = sv.placedLayers.onAgent[of.agent]
 	}
+	isAway := func(l *layer) bool { return sv.agentTable.byID[l.Agent].state != agentActive }
+	precedes := func(a, b *layer) bool { return cmp.Or(compareBool(isAway(a), isAway(b)), cmp.Compare(a.ID, b.ID)) < 0 }
 	for _, l := range candidates {
-		if l.Digest == a.ContainerDigest() && !sv.usesLayer(l) && (found == nil || l.ID < found.ID) {
+		if l.Digest == a.ContainerDigest() && !sv.usesLayer(l) && (found == nil || precedes(l, found)) {
 			found = l
 		}
 	}
@@ -65,6 +68,30 @@ func (sv *Service) usesLayer(l *layer) bool {
 	return slices.ContainsFunc(sv.placed.onAgent[l.Agent], func(i *Instance) bool {
 		return !i.Dormant && (i.Layer == l.ID || i.Layer == "" && i.Index == l.Index)
 	})
+}
+
+// awaitsReturn reports whether an unreachable instance stays stored after it has been replaced, because it has files of
+// its own. If its agent returns, it continues and its replacement stops. An explicit expungeAfterSeconds overrides that.
+func (sv *Service) awaitsReturn(i *Instance) bool {
+	return hasOwnFiles(i) && !i.Unreachable.IsZero() && !i.Spare && sv.Active != nil &&
+		sv.Active.UnreachableStrategy.ExpungeAfter == 0 && sv.upToDate(i)
+}
+
+// isReplacedOriginal reports whether an instance is stored only because of awaitsReturn. Views omit it.
+func (sv *Service) isReplacedOriginal(i *Instance) bool {
+	return sv.awaitsReturn(i) && sv.hasReadyTwin(i)
+}
+
+func hasOwnFiles(i *Instance) bool { return i.Layer != "" && !i.Started.IsZero() }
+
+// compareFiles compares two instances of one slot like compareValue, but by their own files. The replacement started
+// empty, so the instance that has started first is worth more. The result is 0 if neither has files to keep.
+func compareFiles(a, b *Instance) int {
+	keepsFiles := func(i *Instance) bool { return hasOwnFiles(i) && i.Unreachable.IsZero() }
+	if keepsFiles(a) && keepsFiles(b) {
+		return b.Started.Compare(a.Started)
+	}
+	return compareBool(keepsFiles(a), keepsFiles(b))
 }
 
 // addLayerLabel selects the layer of a task that is about to be launched.

@@ -212,3 +212,46 @@ func TestGlobalServiceKeepsItsImageAcrossStop(t *testing.T) {
 		w.step("restart /web", "two")
 	}
 }
+
+func TestOriginalContainerContinuesAfterPartition(t *testing.T) {
+	const outage = "a, is w#1 RUNNING, wait 1m, is w#1 UNREACHABLE, b, is w#2 RUNNING, wait 1h"
+	for _, c := range []struct {
+		fields, steps string
+		kept          bool
+	}{
+		{inProject, "lead", true},
+		{inProject + `,"killSelection":"OLDEST_FIRST"`, "wait 1s", true},
+		{inProject, "is w#2 FAILED, b, is w#3 RUNNING, wait 1m", true},
+		{inProject, `change /w :: {"cmd":"new"}, b, is w#3 RUNNING, wait 1m`, false},
+		{inProject + `,"unreachableStrategy":{"expungeAfterSeconds":60}`, "wait 1s", false},
+		{`"labels":{}`, "wait 1s", false},
+	} {
+		w := newWorld(t)
+		out := w.playOffers("nodes a b, run :: " + dockerService + c.fields + "}, " + outage)
+		if st, _, _ := w.s.Service(w.now, "/w"); len(st.Instances) != 1 {
+			t.Errorf("%s: the status lists the replaced instance:\n%s", c.fields, out)
+		}
+
+		out += w.playOffers(c.steps)
+		replacement := fmt.Sprint("w#", w.launches)
+		out += w.playOffers("is " + replacement + " RUNNING, is w#1 RUNNING, wait 1m")
+		if strings.Contains(out, "kill w#1") == c.kept || strings.Contains(out, "kill "+replacement) != c.kept {
+			t.Errorf("%s, %s: the wrong instance was killed:\n%s", c.fields, c.steps, out)
+		}
+		if c.kept && len(w.s.ObsoleteLayers([]string{w.layerOf(1)})) > 0 {
+			t.Errorf("%s, %s: the original's files are obsolete", c.fields, c.steps)
+		}
+	}
+}
+
+func TestReplicaStoppedDuringOutageStartsOnTheAvailableLayer(t *testing.T) {
+	w := newWorld(t)
+	w.playOffers("nodes a b, run :: " + dockerService + inProject + "}, a, is w#1 RUNNING, is w#1 UNREACHABLE, b, " +
+		"is w#2 RUNNING, scale /w 0, is w#2 KILLED")
+	w.s.services["/w"].addLayer(&layer{ // its ID precedes all others
+		ID: "!", Service: "/w", Agent: "agent-a", Digest: w.s.App("/w").ContainerDigest(),
+	})
+	if out := w.playOffers("nodes a=unreachable b, scale /w 1, b"); w.layerOf(3) != w.layerOf(2) {
+		t.Errorf("the replica has lost its files:\n%s", out)
+	}
+}

@@ -123,6 +123,9 @@ func (sv *Service) status(now time.Time) Status {
 			}
 			continue
 		}
+		if sv.isReplacedOriginal(i) {
+			continue
+		}
 		shown := *i
 		if len(out.Images) > 0 && i.Config != sv.App.VersionInfo.LastConfigChange {
 			if a := sv.definitionOf(i); a != nil && len(sv.pinsOf(a).Resolved()) == 0 && len(pinnableTags(a)) > 0 {
@@ -262,7 +265,7 @@ func (sv *Service) summary(now time.Time) Summary {
 			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay
 		}
 		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i) && sv.responds(i.Agent)
-		if i.Phase() == instance.Dormant {
+		if i.Phase() == instance.Dormant || sv.isReplacedOriginal(i) {
 			continue
 		}
 		if sv.vanished(i) {
