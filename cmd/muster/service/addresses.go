@@ -39,6 +39,9 @@ func networkRows(a *marathon.App, at marathon.Addresses) (rows [][]string) {
 	for _, port := range at.Ports {
 		rows = append(rows, []string{"address", at.Name + ":" + port + " (within the cluster)"})
 	}
+	if text := marathon.NodePorts(a.App); text != "" {
+		rows = append(rows, []string{"open on nodes", text})
+	}
 	for _, p := range at.Published {
 		text := fmt.Sprintf("%s -> %d (on %s)", strings.Join(p.At, " "), p.TargetPort, p.Nodes)
 		rows = append(rows, []string{"publish", text})

@@ -50,3 +50,21 @@ func TestListMakesOneRequest(t *testing.T) {
 		t.Errorf("got %v after %d requests:\n%s", err, requests, out)
 	}
 }
+
+func TestShowNamesThePortsThatAreOpenOnNodes(t *testing.T) {
+	const own = `"networks": [{"mode": "container", "name": "muster"}], `
+	for fields, want := range map[string]string{
+		`"networks": [{"mode": "host"}]`:                                  "every port",
+		own + `"container": {"portMappings": [{"hostPort": 0}]}`:          "the host ports",
+		own + `"pod": {"containers": [{"endpoints": [{"hostPort": 0}]}]}`: "the host ports",
+		own + `"container": {"portMappings": [{"containerPort": 80}]}`:    "",
+	} {
+		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"app": {"id": "/web", "tasks": [], "assessment": {}, %s}}`, fields)
+		}, "", "show", "web")
+		_, row, found := strings.Cut(strings.Join(strings.Fields(out), " "), "open on nodes ")
+		if err != nil || found != (want != "") || !strings.HasPrefix(row, want) {
+			t.Errorf("%s: got %v, want %q:\n%s", fields, err, want, out)
+		}
+	}
+}

@@ -86,6 +86,7 @@ type Addresses struct {
 	VIP   string   `json:"vip,omitempty"`
 	Ports []string `json:"ports,omitempty"`
 
+	NodePorts string             `json:"nodePorts,omitempty"` // see NodePorts
 	Published []PublishedAddress `json:"published,omitempty"`
 	NoIngress bool               `json:"noIngress,omitempty"` // no node serves the entries of expose
 	Ingress   []string           `json:"ingress,omitempty"`   // the host names of some ingress nodes
@@ -127,6 +128,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		answer.Addresses = a.info.Addresses(answer.ID)
 	}
 	answer.Addresses.Published = published
+	answer.Addresses.NodePorts = NodePorts(answer.App.App)
 	return write(w, http.StatusOK, answer)
 }
 

@@ -27,6 +27,7 @@ export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceVi
             </p>
           ))}
         </Fact>
+        <Fact name="Open on nodes">{at?.nodePorts}</Fact>
         <Fact name="DNS name">{at && <code>{at.name ?? at.mesos}</code>}</Fact>
         <Fact name="Virtual IP">{at?.vip && <code>{at.vip}</code>}</Fact>
         <Fact name="Ports">{at?.ports?.join(", ")}</Fact>

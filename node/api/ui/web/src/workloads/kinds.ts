@@ -75,7 +75,8 @@ container:
   portMappings:
     - containerPort: 80
 networks:
-  - mode: container/bridge
+  - mode: container
+    name: muster
 healthChecks:
   - protocol: HTTP
     path: /

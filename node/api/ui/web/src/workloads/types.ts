@@ -22,6 +22,7 @@ export interface ServiceView extends ServiceRow {
     ports?: string[];
     mesos: string;
     published?: { at: string[]; targetPort: number; nodes: string }[];
+    nodePorts?: string;
     ingress?: string[];
     noIngress?: boolean;
   };
