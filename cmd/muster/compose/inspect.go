@@ -2,27 +2,15 @@ package compose
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
-	"sync"
-	"time"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/imageclient"
 	"muster/isolate/image/format"
-	"muster/node/apitypes"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/pool"
-)
-
-const (
-	inspectTimeout = 30 * time.Second
-	maxInspectors  = 8 // nodes per image; each may send requests to the image registry
 )
 
 // inspection is one node's description of an image.
@@ -61,30 +49,9 @@ func (u *update) trustedInspection(unit *translate.Unit, found inspection) forma
 func (u *update) inspectOn(peers []string, preferred int, unit *translate.Unit, image string) (inspection, error) {
 	deployed, _ := u.current.imageOf(unit.ID) // the scheduler resolves a service's new tag in the image registry
 	resolve := image == unit.Image() && (u.pulls(unit) || image != deployed && unit.Kind == translate.Service)
-	results, errs := make([]apitypes.ImageVolumes, len(peers)), make([]error, len(peers))
-	pending, stop := context.WithCancel(u.cmd.Context())
-	defer stop()
-	query := func(i int) {
-		ctx, cancel := context.WithTimeout(pending, inspectTimeout)
-		defer cancel()
-		route := cli.NodePath(apitypes.ImageVolumesPath, peers[i],
-			url.Values{"name": {image}, "resolve": {strconv.FormatBool(resolve)}})
-		if errs[i] = u.nodes.GetJSON(ctx, route, &results[i]); errs[i] == nil {
-			stop()
-		}
-	}
-	if query(0); errs[0] != nil {
-		var queries sync.WaitGroup
-		for i := 1; i < len(peers); i++ {
-			queries.Go(func() { query(i) })
-		}
-		queries.Wait()
-	}
-	if i := slices.Index(errs, nil); i >= 0 {
-		return inspection{results[i], peers[i]}, nil
-	}
-	// The failures of the other nodes do not count, because they may lack the cached image or the credentials.
-	return inspection{}, errs[max(0, slices.IndexFunc(errs[:preferred], inspectionPermitted))]
+	found, peer, err := imageclient.Inspect(u.cmd.Context(), u.nodes,
+		imageclient.InspectRequest{Image: image, Resolve: resolve, Peers: peers, Preferred: preferred})
+	return inspection{found, peer}, err
 }
 
 // inspectors returns the nodes to query: those that run a service, then those that can run it, then the others in
@@ -112,7 +79,8 @@ func (u *update) inspectors(unit *translate.Unit) (peers []string, preferred int
 	if peers = slices.Concat(used, eligible, others); len(peers) == 0 {
 		peers = []string{""} // the node that receives the request
 	}
-	return peers[:min(len(peers), maxInspectors)], min(cmp.Or(len(used), len(eligible), len(peers)), maxInspectors)
+	const limit = imageclient.MaxInspectors
+	return peers[:min(len(peers), limit)], min(cmp.Or(len(used), len(eligible), len(peers)), limit)
 }
 
 // canRun returns a filter for the nodes that satisfy a unit's constraints and have its volumes, if there are any.
@@ -124,17 +92,12 @@ func (u *update) canRun(unit *translate.Unit) func(target) bool {
 	}
 }
 
-// inspectionPermitted reports whether a failed inspection could have succeeded for this principal.
-func inspectionPermitted(failure error) bool {
-	return !cli.HasStatus(failure, http.StatusUnauthorized, http.StatusForbidden)
-}
-
 // checkUninspected rejects a new service or a new image whose inspection has failed. A later pull could succeed, and
 // the containers would then have no storage for a VOLUME.
 func (u *update) checkUninspected(unit *translate.Unit, failure error) error {
 	a := u.current.service(unit.ID)
 	switch {
-	case !slices.Contains(u.units, unit), !inspectionPermitted(failure):
+	case !slices.Contains(u.units, unit), !imageclient.InspectionPermitted(failure):
 		return nil
 	case a != nil && a.Image() == unit.Image() && (a.Labels[stoppedLabel] == "" || translate.ImageWasInspected(a.Labels)):
 		return nil

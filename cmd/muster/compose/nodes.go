@@ -5,15 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
@@ -26,9 +22,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/netmap"
-	"muster/node/network/diagnose"
-	"muster/offers/mesos/master"
 )
 
 const (
@@ -45,40 +38,32 @@ type target struct {
 }
 
 func fetchTargets(ctx context.Context, nodes *client.Client) ([]target, error) {
-	r, err := nodes.Get(ctx, master.Call_GET_AGENTS)
+	active, err := resolve.ActiveNodes(ctx, nodes)
 	if err != nil {
 		return nil, err
-	}
-	view, err := resolve.Nodes(ctx, nodes)
-	if err != nil {
-		return nil, err
-	}
-	byAgent := map[string]apitypes.NodeView{}
-	for _, n := range view.Nodes {
-		byAgent[n.AgentID] = n
 	}
 	var targets []target
-	for _, a := range r.GetGetAgents().GetAgents() {
-		if a.GetActive() && !a.GetDeactivated() && a.GetDrainInfo() == nil {
-			total, info := output.SumScalars(a.GetTotalResources()), a.GetAgentInfo()
-			free := total["mem"] - output.SumScalars(a.GetAllocatedResources())["mem"]
-			targets = append(targets, target{byAgent[info.GetId().GetValue()], placement.NodeOf(info), free, total["gpus"]})
-		}
+	for _, n := range active {
+		total := output.SumScalars(n.Agent.GetTotalResources())
+		free := total["mem"] - output.SumScalars(n.Agent.GetAllocatedResources())["mem"]
+		targets = append(targets, target{n.NodeView, placement.NodeOf(n.Agent.GetAgentInfo()), free, total["gpus"]})
 	}
-	slices.SortFunc(targets, func(a, b target) int { return strings.Compare(a.Name, b.Name) })
 	return targets, nil
 }
 
 // selectNodes keeps the project away from nodes outside the cluster network, where its names would not resolve.
 func (u *update) selectNodes(all []target) error {
-	var avoided []string
-	reasons := u.outsideNetwork(all)
+	var peers, avoided []string
+	for _, t := range all {
+		peers = append(peers, string(t.Peer))
+	}
+	absences := resolve.OutsideNetwork(u.cmd.Context(), u.nodes, peers)
 	var faults []string
 	for i, t := range all {
 		switch fault := t.properties.NetworkFault(); {
 		case fault != "": // the scheduler avoids the node while the fault lasts, so the services need no constraint
 			faults = append(faults, t.Name+": "+fault)
-		case reasons[i] != "":
+		case absences[i].Reason != "":
 			avoided = append(avoided, t.properties.Host)
 		default:
 			u.targets = append(u.targets, t)
@@ -93,7 +78,7 @@ func (u *update) selectNodes(all []target) error {
 	}
 	if len(avoided) > 0 && len(u.targets) == 0 {
 		return fmt.Errorf("a Compose project needs the cluster network, but no node takes part in it (%s: %s): "+
-			"set cluster_network to on", all[0].Name, reasons[0])
+			"set cluster_network to on", all[0].Name, absences[0].Reason)
 	}
 	if len(avoided) > 0 {
 		output.Notef(u.cmd, "not using %s outside the cluster network: %s", output.Count(len(avoided), "node"),
@@ -141,41 +126,6 @@ func (u *update) isTracked(units []*translate.Unit) bool {
 	return slices.ContainsFunc(units, func(unit *translate.Unit) bool {
 		return slices.ContainsFunc(unit.Shared, func(v *storage.Volume) bool { return u.storage.Tracked[v.Path] != "" })
 	}) && !slices.ContainsFunc(units, func(unit *translate.Unit) bool { return unit.Definition["mode"] == definition.Global })
-}
-
-// outsideNetwork returns for each node why it is outside the cluster network, or "". A node that cannot be queried,
-// for example without the permission, is assumed to take part.
-func (u *update) outsideNetwork(targets []target) []string {
-	members := map[netmap.NodeID]bool{} // in the network map, so that there is no need to query them
-	var local diagnose.Status
-	if u.nodes.GetJSON(u.cmd.Context(), diagnose.StatusPath+"?peers="+diagnose.AllPeers, &local) == nil {
-		members[local.Peer] = local.Enabled
-		for _, p := range local.Peers {
-			members[p.Peer] = true
-		}
-	}
-	reasons := make([]string, len(targets))
-	var queries errgroup.Group
-	queries.SetLimit(maxNodeQueries)
-	ctx, cancel := context.WithTimeout(u.cmd.Context(), nodeTimeout)
-	defer cancel()
-	for i, t := range targets {
-		if !members[netmap.NodeID(t.Peer)] {
-			queries.Go(func() error {
-				if s, err := networkStatus(ctx, u.nodes, t); err == nil && !s.Enabled {
-					reasons[i] = s.Off
-				}
-				return nil
-			})
-		}
-	}
-	_ = queries.Wait() // the functions return no errors
-	return reasons
-}
-
-func networkStatus(ctx context.Context, nodes *client.Client, t target) (s diagnose.Status, err error) {
-	path := cli.NodePath(diagnose.StatusPath, string(t.Peer), url.Values{"peers": {diagnose.NoPeers}})
-	return s, nodes.GetJSON(ctx, path, &s)
 }
 
 // hostFor returns the node for units that share volumes: the node that already has their data, or else the best

@@ -11,6 +11,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/resolve"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
@@ -114,7 +115,7 @@ func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port)
 	servicePath := cli.NodePath(diagnose.ServicesPath, string(t.Peer), url.Values{"name": {netmap.ServiceName(a.ID)}})
 	// The check is best effort: `muster network` reports the same problems.
 	_ = cli.Retry(ctx, nodeTimeout, func() (bool, error) {
-		status, err := networkStatus(ctx, u.nodes, t)
+		status, err := resolve.NetworkStatus(ctx, u.nodes, string(t.Peer))
 		var list diagnose.ServiceList
 		if err == nil {
 			ports, err = status.Published, u.nodes.GetJSON(ctx, servicePath, &list)
