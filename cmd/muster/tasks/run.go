@@ -25,8 +25,6 @@ import (
 	"muster/node/api/logsource"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/definition"
-	"muster/offers/extension/fitness"
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -48,24 +46,28 @@ output is not stored. With --image, it runs as the image's user unless --user is
 
 With --image and no CMD, the image's default command runs. With --detach, the cluster keeps the
 tasks running as a service; see "muster service". CMD is then passed to the image's entrypoint, if it
-has one.`,
+has one, and each VOLUME of the image is stored in a persistent volume.
+
+With --image, each task has its own address in the cluster network, and opens no port on its node.
+--network host uses the node's network instead. With --detach, --network container/bridge gives each
+--port a host port. An existing service keeps its network unless --network is given.`,
 		Example: `  muster run --follow -- echo hello
   muster run -it --image debian:12 -- bash
   muster run --follow --shell -- 'for i in 1 2 3; do echo $i; sleep 1; done'
   muster run --instances 20 --cpus 0.1 --mem 32 -- sleep 60
   muster run --revocable --cpus 2 -- make world
-  muster run --image debian:12 --network muster --follow -- cat /etc/os-release
+  muster run --image debian:12 --follow -- cat /etc/os-release
   muster run --detach --instances 3 --port http --check / --shell -- 'python3 -m http.server $PORT_HTTP'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && (o.image == "" || o.shell) {
 				return errors.New("no command given; for example: muster run --follow -- echo hello")
 			}
 			o.argv = args
-			if o.network == definition.BridgeNetwork { // its name in service files and in errors
-				o.network = "muster"
+			if o.detach && o.follow {
+				return errors.New("--detach cannot be combined with --follow: use `muster service logs --follow`")
 			}
-			if o.detach && (o.follow || o.network != "" && o.network != "muster") {
-				return errors.New("--detach cannot be combined with --follow or a --network other than muster")
+			if err := o.checkServiceNetwork(); err != nil {
+				return err
 			}
 			if !o.detach && (len(o.ports) > 0 || o.check != "") {
 				return errors.New("--port and --check require --detach")
@@ -113,7 +115,7 @@ has one.`,
 	cli.AddNamesFlag(c, &o.pools, "pool", "node pools to run in, or all (default: the pool default)")
 	cli.AddConditionFlag(c, &o.node, "node", "run only on this node; changes the default of --pool to all")
 	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
-	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network, if your group may use it)")
+	f.StringVar(&o.network, "network", "", "muster, host, container/bridge or a CNI network (default: muster; without --image, host if you may use it)")
 	f.BoolVar(&o.revocable, "revocable", false, "use idle resources; tasks may be throttled, frozen or killed in favor of other tasks")
 	f.StringVar(&o.cpuClass, "cpu-class", "", "CPU class: service, or batch to yield the CPU to services (default: service)")
 	f.BoolVar(&o.shell, "shell", false, "run CMD with /bin/sh -c")
@@ -149,6 +151,8 @@ type run struct {
 	disconnectReported bool
 	nodeChecked        bool
 	nodeErr            error // result of checkNode
+
+	networkChecked bool
 
 	imageChecked  bool
 	architectures []string // of the nodes that can run the image; empty if that is unknown
@@ -361,6 +365,11 @@ func (r *run) handleOffers(ctx context.Context, s *client.Session, offers []*mes
 			return fmt.Errorf("offer %s: %w", offer.GetId().GetValue(), err)
 		}
 		places[i] = &offerPlan{offer: offer, free: free}
+		if r.lacksNetwork(offer) {
+			if err := r.checkNetwork(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	share := (len(r.waiting) + len(places) - 1) / max(len(places), 1)
 	for _, most := range []int{share, len(r.waiting)} { // spread evenly first, then use any remaining capacity
@@ -422,10 +431,7 @@ func (r *run) fill(p *offerPlan, most int) {
 	if r.o.node != "" && p.offer.GetAgentId().GetValue() != r.o.target.ID {
 		return
 	}
-	if !r.imageRunsOn(p.offer) {
-		return
-	}
-	if r.o.network == "muster" && fitness.HasNetworkFault(p.offer.GetAttributes()) {
+	if !r.imageRunsOn(p.offer) || r.lacksNetwork(p.offer) {
 		return
 	}
 	need := r.need.Allocate(p.offer.GetAllocationInfo().GetRole())

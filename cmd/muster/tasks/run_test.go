@@ -48,7 +48,7 @@ func TestCPUClassReachesTasksAndServices(t *testing.T) {
 	if err := o.checkCPUClass(); err != nil || !tasklabel.IsBatch(o.taskLabels()) {
 		t.Errorf("got the labels %v and the error %v", o.taskLabels(), err)
 	}
-	if service, err := o.serviceDefinition(); err != nil || service["cpuClass"] != "batch" {
+	if service, err := o.serviceDefinition(serviceNetwork{name: hostNetwork}, nil); err != nil || service["cpuClass"] != "batch" {
 		t.Errorf("got the service %v and the error %v", service, err)
 	}
 }

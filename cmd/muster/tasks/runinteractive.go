@@ -54,9 +54,10 @@ func (o runOptions) sessionContainer() *mesos.ContainerInfo {
 		Image:      &o.image,
 		Parameters: []*mesos.Parameter{{Key: new("init"), Value: new(session.InitMode)}},
 	}}
-	if o.network != "" && o.network != "host" {
+	c.Docker.Network = mesos.ContainerInfo_DockerInfo_HOST.Enum()
+	if network := o.taskNetwork(); network != hostNetwork {
 		c.Docker.Network = mesos.ContainerInfo_DockerInfo_USER.Enum()
-		c.NetworkInfos = []*mesos.NetworkInfo{{Name: &o.network}}
+		c.NetworkInfos = []*mesos.NetworkInfo{{Name: &network}}
 	}
 	return c
 }

@@ -2,8 +2,10 @@ package tasks
 
 import (
 	"context"
+	"slices"
 
 	"muster/cmd/muster/cli"
+	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/mesos/master"
@@ -41,16 +43,13 @@ func (r *run) quotaCause(ctx context.Context) (cause string, permanent bool) {
 	if r.o.revocable || err != nil || who.Group == "" {
 		return "", false
 	}
-	var groups []tenant.Status
-	if r.nodes.GetJSON(ctx, tenant.Path, &groups) != nil {
+	groups, err := enclosingGroups(ctx, r.nodes, who.Group)
+	if err != nil {
 		return "", false
 	}
 
 	cost := placement.QuotaCost(r.requirements())
 	for _, g := range groups {
-		if g.ID != who.Group && !tenant.Contains(g.ID, who.Group) {
-			continue
-		}
 		if found := placement.QuotaObstacle(tenant.Quotas{g.Settings}, cost); found != nil {
 			return found.String(), true
 		}
@@ -60,4 +59,13 @@ func (r *run) quotaCause(ctx context.Context) (cause string, permanent bool) {
 		}
 	}
 	return "", false
+}
+
+// enclosingGroups returns the groups whose settings apply to a user's group.
+func enclosingGroups(ctx context.Context, nodes *client.Client, group string) ([]tenant.Status, error) {
+	var groups []tenant.Status
+	err := nodes.GetJSON(ctx, tenant.Path, &groups)
+	return slices.DeleteFunc(groups, func(g tenant.Status) bool {
+		return g.ID != group && !tenant.Contains(g.ID, group)
+	}), err
 }

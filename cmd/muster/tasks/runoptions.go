@@ -146,9 +146,10 @@ func (o runOptions) command() (*mesos.CommandInfo, error) {
 	return c, nil
 }
 
-// container returns the tasks' ContainerInfo, or nil if they use neither an image nor their own network.
+// container returns the tasks' ContainerInfo, or nil if they have no image and name no network.
 func (o runOptions) container() *mesos.ContainerInfo {
-	if o.image == "" && o.network == "" {
+	network := o.taskNetwork()
+	if network == "" {
 		return nil
 	}
 	if o.image != "" && o.isInteractive() {
@@ -160,8 +161,10 @@ func (o runOptions) container() *mesos.ContainerInfo {
 			Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &o.image},
 		}}
 	}
-	if o.network != "" {
-		c.NetworkInfos = []*mesos.NetworkInfo{{Name: &o.network}}
+	// An entry without a name selects the host's network. Without any entry, a group's default would apply instead.
+	c.NetworkInfos = []*mesos.NetworkInfo{{}}
+	if network != hostNetwork {
+		c.NetworkInfos[0].Name = &network
 	}
 	return c
 }

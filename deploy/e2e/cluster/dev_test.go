@@ -169,6 +169,12 @@ func TestDevClusterHasNamesOnAllNodesAndNoProblems_Long(t *testing.T) {
 			return err == nil && string(out) == "hello\n"
 		})
 	}
+	e2e.CLI(t, "run", "--detach", "--name", "readme", "--node", "node2", "--image", "box", "--port", "http", "--check", "/",
+		"--shell", "--", "echo hello >index.html && exec httpd -f -p $PORT_HTTP")
+	e2e.Await(t, "a response from the README's service", func() bool {
+		out, err := e2e.TryCLI(strings.Fields("run -f --node node3 --image box -- busybox timeout 3 wget -qO- readme:31000")...)
+		return err == nil && string(out) == "hello\n"
+	})
 	e2e.Await(t, "a status without problems or notices", func() bool {
 		return strings.HasSuffix(string(e2e.CLI(t, "status")), "No problems.\n")
 	})

@@ -166,7 +166,7 @@ func TestTasksRunImages(t *testing.T) {
 		return err == nil && len(entries) == 0
 	}
 	e2e.Await(t, "no container to have an image", unused)
-	if out := string(d.CLI("run", "--image", full, "--follow", "--api", d.API(), "--", "/look", "args", "by hand")); !strings.Contains(out, "/look args by hand") {
+	if out := string(d.CLI("run", "--image", full, "--network", "host", "--follow", "--api", d.API(), "--", "/look", "args", "by hand")); !strings.Contains(out, "/look args by hand") {
 		t.Errorf("unexpected output of muster run: %q", out)
 	}
 	e2e.Await(t, "no container to have an image again", unused)

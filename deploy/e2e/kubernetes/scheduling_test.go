@@ -104,7 +104,7 @@ func (k kubernetesTest) checkClaim() {
 func (k kubernetesTest) checkNodePort() {
 	k.apply(webPod("web", "node1", "10m"))
 	k.run(k.Kubectl, "patch", "service/web", "-p", `{"spec":{"type":"NodePort","ports":[{"port":80,"nodePort":30080}]}}`)
-	k.awaitOutput("this is web", k.Muster, "run", "--follow", "--image", fixture.Busybox, "--",
+	k.awaitOutput("this is web", k.Muster, "run", "--follow", "--network", "host", "--image", fixture.Busybox, "--",
 		"timeout", "5", "wget", "-qO-", "http://node.kubernetes-default.mesos:30080")
 	k.run(k.Kubectl, "delete", "pod/web")
 }

@@ -159,10 +159,16 @@ func (s *service) addMounts() {
 		s.warnOfUnusedPinning()
 	}
 	// A persistent volume can neither shrink nor be removed from a service.
-	if size = max(size, s.Deployed[s.ID].VolumeSize); size > 0 {
-		volume := definition.Volume{ContainerPath: PersistentPath, Mode: "RW", Persistent: &definition.Persistent{Size: size}}
-		s.volumeMounts = slices.Insert(s.volumeMounts, 0, volume)
+	s.volumeMounts = withPersistentVolume(s.volumeMounts, max(size, s.Deployed[s.ID].VolumeSize))
+}
+
+// withPersistentVolume puts a service's one persistent volume before its mounts, unless the size in MiB is 0.
+func withPersistentVolume(mounts []definition.Volume, size float64) []definition.Volume {
+	if size == 0 {
+		return mounts
 	}
+	volume := definition.Volume{ContainerPath: PersistentPath, Mode: "RW", Persistent: &definition.Persistent{Size: size}}
+	return slices.Insert(mounts, 0, volume)
 }
 
 func (s *service) labelVolume(v *storage.Volume) {

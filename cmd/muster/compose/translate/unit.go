@@ -93,13 +93,19 @@ func (u *Unit) PinToNode(hostname, chosen string) {
 
 // AvoidNodes keeps a unit away from nodes.
 func (u *Unit) AvoidNodes(hostnames []string) {
+	if len(hostnames) > 0 {
+		c := AvoidingNodes(hostnames)
+		u.constrain(c[0], c[1], c[2])
+	}
+}
+
+// AvoidingNodes returns the constraint that excludes the nodes with the given host names.
+func AvoidingNodes(hostnames []string) definition.Constraint {
 	var quoted []string
 	for _, name := range slices.Sorted(slices.Values(hostnames)) {
 		quoted = append(quoted, regexp.QuoteMeta(name))
 	}
-	if len(quoted) > 0 {
-		u.constrain("hostname", "UNLIKE", strings.Join(quoted, "|"))
-	}
+	return definition.Constraint{"hostname", "UNLIKE", strings.Join(quoted, "|")}
 }
 
 // RequireArchitecture keeps the unit on the nodes of one architecture.
