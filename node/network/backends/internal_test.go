@@ -24,7 +24,8 @@ func TestInternalServiceAdmitsTheProjectsInItsNetworks(t *testing.T) {
 		{allowAll: true},
 	} {
 		db := member("/pay/db", "back")
-		db.ComposeLabels[composelabel.Internal], db.AllowAll, db.AllowFrom = "true", c.allowAll, c.allowFrom
+		db.ComposeLabels[composelabel.Internal] = "true"
+		db.AllowAll, db.AllowFrom = c.allowAll, c.allowFrom
 		in := Catalog{
 			Definitions: []services.NetworkDefinition{
 				member("/backup/agent", "back"), member("/blog/web", "front"), db, member("/team/forged", "back"),

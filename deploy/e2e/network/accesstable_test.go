@@ -1,0 +1,211 @@
+package network
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"muster/deploy/e2e"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
+)
+
+// exposure is a row of the manual's table. Its service is named after its index.
+type exposure struct {
+	row     string
+	project string
+	keys    string // PORT stands for a port of its own
+}
+
+var exposures = []exposure{
+	{"no team", "ops", ""},
+	{"no team, and only `internal` networks", "ops", `networks: [back], ports: ["PORT:PORT"]`},
+	{"no team, and `ports: [\"127.0.0.1:…\"]`", "ops", `ports: ["127.0.0.1:PORT:PORT"]`},
+	{"no team, and `ports` with `nodes: all`", "ops", `ports: [{published: PORT, target: PORT, x-muster: {nodes: all}}]`},
+	{"no team, and `network_mode: host`", "ops", `network_mode: host`},
+	{"a team", "pay/app", ""},
+	{"a team, and only `internal` networks", "pay/app", `networks: [back], ports: ["PORT:PORT"]`},
+	{"a team, and an isolated project", "pay/vault", ""},
+	{"a team, and the other team in `allowFrom`", "pay/app", `x-muster: {allowFrom: [/pay, /web]}`},
+	{"a team, and `allowAll`", "pay/app", `x-muster: {allowAll: true}`},
+	{"a team, and `ports: [\"127.0.0.1:…\"]`", "pay/app", `ports: ["127.0.0.1:PORT:PORT"]`},
+	{"a team, and `ports`", "pay/app", `ports: ["PORT:PORT"]`},
+	{"a team, and `expose`", "pay/app", `x-muster: {expose: [{host: pay.test, port: PORT, certificate: none}]}`},
+}
+
+func portOfRow(row int) int { return 8000 + row }
+
+// accessCluster runs the services of all rows on cloud, and a client in each project.
+type accessCluster struct {
+	t           *testing.T
+	cloud, shop *e2e.Site
+	tokens      map[string]string // by team
+}
+
+func startAccessCluster(t *testing.T) *accessCluster {
+	machines := e2e.NewMachines(t, "cloud", "shop")
+	c := &accessCluster{t: t, tokens: map[string]string{}}
+	c.cloud, c.shop = &e2e.Site{Machine: machines[0]}, &e2e.Site{Machine: machines[1]}
+	e2e.NoError(t, hosts.SetLinkUp("wan", e2e.InternetGateway+"/24")) // the test is the outside machine
+	c.cloud.InitCluster()
+	c.cloud.Start("--ingress")
+	e2e.AwaitLeader(t, machines[:1])
+	var join struct{ Token string }
+	e2e.ParseJSON(t, c.cloud.AsRoot("token", "create", "--pool", "shops", "-o", "json"), &join)
+	c.shop.JoinWithToken(c.cloud.Machine, join.Token)
+	c.shop.Start()
+	c.cloud.AwaitOutput("network check cloud shop", e2e.Succeeds, "packet ok")
+	c.cloud.AsRoot("image", "push", e2e.ComposeImage(t))
+	for _, team := range []string{"pay", "web"} {
+		var user struct{ Token string }
+		e2e.ParseJSON(t, c.cloud.AsRoot("user", "add", team, "--role", "deployer", "--group", "/"+team, "-o", "json"), &user)
+		c.tokens[team] = user.Token
+	}
+	return c
+}
+
+// asOwner runs a command as the deployer of a project's team, or as an admin.
+func (c *accessCluster) asOwner(project string, args ...string) *exec.Cmd {
+	token := c.cloud.Node.Token
+	if team, _, found := strings.Cut(project, "/"); found {
+		token = c.tokens[team]
+	}
+	cmd := exec.Command(e2e.Binary, args...)
+	cmd.Env = append(os.Environ(), "MUSTER_TOKEN="+token)
+	return cmd
+}
+
+func (c *accessCluster) output(on *hosts.Host, cmd *exec.Cmd) string {
+	c.t.Helper()
+	out, err := testbed.Output(c.t.Context(), on, cmd)
+	e2e.NoError(c.t, err)
+	return string(out)
+}
+
+func (c *accessCluster) deploy(project string) {
+	text := "networks: {back: {internal: true}}\nx-box: &box {image: box, stop_signal: SIGKILL}\nservices:\n" +
+		"  client: {<<: *box, command: sleep 1000, networks: [default, back]}\n"
+	for i, e := range exposures {
+		if e.project == project {
+			service := fmt.Sprintf("  s%d: {<<: *box, command: [sh, -c, 'echo s%[1]d >index.html; exec httpd -f -p PORT'], %s}\n",
+				i, e.keys)
+			text += strings.ReplaceAll(service, "PORT", fmt.Sprint(portOfRow(i)))
+		}
+	}
+	file := filepath.Join(c.t.TempDir(), "compose.yaml")
+	e2e.NoError(c.t, os.WriteFile(file, []byte(text), 0o644))
+	c.output(c.cloud.Host, c.asOwner(project, "compose", "-p", filepath.Base(project), "-f", file, "up", "--detach"))
+}
+
+// probeScript returns a script that tries every way to every service, and prints "ROW WAY" for each that gets its page.
+// It also routes the cluster's addresses through cloud, as a machine on that node's network could.
+func (c *accessCluster) probeScript() string {
+	var script strings.Builder
+	try := func(row int, way, url string) {
+		fmt.Fprintf(&script, `([ "$(busybox timeout 3 busybox wget -qO- %s)" = s%d ] && echo %[2]d %s) 2>&- &`+"\n", url, row, way)
+	}
+	for i, e := range exposures {
+		group := strings.Split(e.project, "/")
+		slices.Reverse(group)
+		name := fmt.Sprintf("s%d.%s.muster", i, strings.Join(group, "."))
+		for _, host := range []string{name, "0." + name} {
+			address, err := c.cloud.Resolve(host)
+			e2e.NoError(c.t, err)
+			if address.String() != c.cloud.Address {
+				c.output(nil, exec.Command("ip", "route", "replace", address.String(), "via", c.cloud.Address))
+				try(i, "name", fmt.Sprintf("http://%s:%d", address, portOfRow(i)))
+			}
+		}
+		try(i, "cloud", fmt.Sprintf("http://%s:%d", c.cloud.Address, portOfRow(i)))
+		try(i, "shop", fmt.Sprintf("http://%s:%d", c.shop.Address, portOfRow(i)))
+		try(i, "shop", fmt.Sprintf("http://127.0.0.1:%d", portOfRow(i)))
+		try(i, "ingress", "--header 'Host: pay.test' http://"+c.cloud.Address)
+	}
+	return script.String() + "wait"
+}
+
+// probeTable runs the script as each client, and returns the rows of the table.
+func (c *accessCluster) probeTable(script string) (rows []string) {
+	clients := map[string]func() (*hosts.Host, *exec.Cmd){
+		"outside": func() (*hosts.Host, *exec.Cmd) { return nil, exec.Command("sh", "-c", script) },
+		"nobody": func() (*hosts.Host, *exec.Cmd) {
+			cmd := exec.Command("sh", "-c", script)
+			cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+			return c.shop.Host, cmd
+		},
+	}
+	for _, project := range accessProjects {
+		clients[project] = func() (*hosts.Host, *exec.Cmd) {
+			return c.cloud.Host, c.asOwner(project, "task", "exec", "/"+project+"/client", "--", "sh", "-c", script)
+		}
+	}
+	reached := map[string]chan []string{}
+	for name, client := range clients {
+		lines := make(chan []string, 1)
+		reached[name] = lines
+		go func() {
+			on, cmd := client()
+			out, err := testbed.Output(c.t.Context(), on, cmd)
+			if err != nil {
+				c.t.Errorf("%s: %v", name, err)
+			}
+			lines <- strings.Split(string(out), "\n")
+		}()
+	}
+	results := map[string][]string{}
+	for name, lines := range reached {
+		results[name] = <-lines
+	}
+
+	for i, e := range exposures {
+		sibling := "pay/other"
+		if e.project == "ops" {
+			sibling = "blog"
+		}
+		cells := []string{e.row}
+		for _, client := range []string{e.project, sibling, "web/app", "nobody", "outside"} {
+			ways := slices.DeleteFunc([]string{"name", "cloud", "shop", "ingress"}, func(way string) bool {
+				return !slices.Contains(results[client], fmt.Sprint(i, " ", way))
+			})
+			if len(ways) == 0 {
+				ways = []string{"no"}
+			}
+			cells = append(cells, strings.Join(ways, ", "))
+		}
+		rows = append(rows, "| "+strings.Join(cells, " | ")+" |")
+	}
+	return rows
+}
+
+var accessProjects = []string{"ops", "blog", "pay/app", "pay/vault", "pay/other", "web/app"}
+
+func TestClientsConnectAsTheManualSays_Long(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	page, err := os.ReadFile(e2e.SourcePath("deploy/docs/networking/access.md"))
+	e2e.NoError(t, err)
+	want := slices.DeleteFunc(strings.Split(string(page), "\n"), func(line string) bool {
+		return !strings.HasPrefix(line, "| no team") && !strings.HasPrefix(line, "| a team")
+	})
+
+	c := startAccessCluster(t)
+	c.output(c.cloud.Host, c.asOwner("pay/vault", "group", "set", "/pay/vault", "--isolated"))
+	for _, project := range accessProjects {
+		c.deploy(project)
+	}
+	script := c.probeScript()
+	var got []string
+	defer func() { t.Log("(-manual +cluster)\n" + cmp.Diff(want, got)) }()
+	e2e.Await(t, "the cluster to behave as the table says", func() bool {
+		got = c.probeTable(script)
+		return slices.Equal(got, want)
+	})
+}
