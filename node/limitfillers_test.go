@@ -77,6 +77,7 @@ var fillers = map[*limits.Limit]filler{
 		`,"expose":[`+tenOf(`{"host":"h#-?.TEAM.test"}`)+`]`))},
 	limits.Variables:  {share: 10_000, add: sending(`POST /muster/v1/variables {"name":"v#","value":"` + zeros(1500) + `"}`)},
 	limits.Frameworks: {add: subscribing},
+	limits.Subgroups:  {share: 5, add: sending(`PUT /muster/v1/subgroups/TEAM/project# {}`)},
 	limits.Silences:   {share: 5, add: sending(`POST /muster/v1/silences {"duration":"1h","service":"/TEAM/web"}`)},
 	limits.Tokens: {add: func(m team, _ int) error {
 		m.token = m.adminToken

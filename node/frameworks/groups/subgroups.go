@@ -81,8 +81,8 @@ func putNested(tx *feature.Tx[tenant.Settings], all tenant.Groups, s tenant.Sett
 
 	topLevel := "/" + tenant.OwnRole(s.ID)
 	if !exists && countNested(all, topLevel) >= limits.Subgroups.Share {
-		return feature.Errorf(http.StatusConflict, "%d subgroups of %s already have settings: %s",
-			limits.Subgroups.Share, topLevel, limits.Subgroups.Remedy)
+		return feature.Errorf(http.StatusConflict, "group %s already has %d %s: %s",
+			topLevel, limits.Subgroups.Share, limits.Subgroups.Name, limits.Subgroups.Remedy)
 	}
 	tx.Put(s.ID, s)
 	return nil
