@@ -85,6 +85,9 @@ func TestServicesOfEarlierReleasesKeepRunning(t *testing.T) {
 			}
 
 			after := decodeEntries[storedInstance](state.Entries(servicesStore), "instance/")
+			maps.DeleteFunc(after, func(_ string, i storedInstance) bool { // the leader has adopted the group volumes
+				return services.GroupVolumePath(i.Service) != ""
+			})
 			unchanged := func(a, b storedInstance) bool {
 				return a.Config == b.Config && a.Dormant == b.Dormant && b.hasIndex()
 			}

@@ -53,9 +53,12 @@ func (f *findings) checkBackups(s *Snapshot) {
 }
 
 func (f *findings) checkMoves(s *Snapshot) {
-	for _, v := range s.GroupVolumeSwitches {
-		f.addf(GroupVolumeSwitched, v.Service, "it has moved to %s, but the data in its group volume %s has stayed on %s",
-			v.To, v.Volume, strings.Join(v.From, ", ")).Since = v.Time
+	for _, v := range s.SplitVolumes {
+		p := f.addf(GroupVolumeSplit, v.Volume, "it has copies on %s, and is in use on %s. Instances restart on the copy "+
+			"that they have used, and other tasks wait", strings.Join(v.Hosts, ", "),
+			cmp.Or(strings.Join(v.InUse, ", "), "none"))
+		p.Remedy = Remedyf("keep one copy, and move each other to the trash with `muster volume rm %s --node NODE`, "+
+			"or give each of its services and jobs a hostname constraint", v.Volume)
 	}
 	for _, m := range s.Moves {
 		switch index := strconv.Itoa(m.Index); {

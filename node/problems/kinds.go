@@ -37,7 +37,7 @@ const (
 	VolumeUnavailable    Kind = "volume_unavailable"
 	VolumeOrphaned       Kind = "volume_orphaned"
 	VolumeStartedEmpty   Kind = "volume_started_empty"
-	GroupVolumeSwitched  Kind = "group_volume_switched"
+	GroupVolumeSplit     Kind = "group_volume_split"
 	BackupFailed         Kind = "backup_failed"
 	StandbyStale         Kind = "standby_stale"
 	StandbyStretched     Kind = "standby_stretched"
@@ -177,10 +177,9 @@ var kinds = map[Kind]struct {
 	VolumeUnavailable:  {Critical, "node", "volumes", "A volume or disk is unavailable on $", ""},
 	VolumeOrphaned:     {Info, "difference", "volumes", "Volumes are orphaned ($)", ""},
 	VolumeStartedEmpty: {Warning, "service", "volumes", "Service $ has started on an empty volume", ""},
-	GroupVolumeSwitched: {Warning, "service", "volumes", "Service $ uses another copy of a group volume",
-		"if it needs the earlier data, constrain it to that node, or see `muster volume restore --help`"},
-	BackupFailed:  {Critical, "service", "backups", "A backup of $ failed", ""},
-	BackupOverdue: {Warning, "service", "backups", "A backup of $ is overdue", ""},
+	GroupVolumeSplit:   {Warning, "service", "volumes", "The volume $ has different data on several nodes", ""},
+	BackupFailed:       {Critical, "service", "backups", "A backup of $ failed", ""},
+	BackupOverdue:      {Warning, "service", "backups", "A backup of $ is overdue", ""},
 	BackupWarning: {Warning, "service", "backups", "The backups of $ have a warning",
 		"see `muster volume backups $`"},
 	StandbyStale: {Warning, "service", "volumes", "A standby copy of $ is stale",

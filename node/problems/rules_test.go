@@ -88,7 +88,7 @@ var ruleTests = [][2]string{
 	{`'unreadyCopies': [{'service': 'a', 'obstacle': 'x', 'remedy': 'x'}], 'divergedCopies': [{'service': 'b', 'id': 'c'}]`,
 		"copy_diverged:b standby_not_ready:a"},
 	{`'repairedCopies': [{'service': 'a', 'id': 'c'}]`, "standby_repaired:a"},
-	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
+	{`'splitVolumes': [{'volume': 'a'}]`, "group_volume_split:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},
 	{`'differences': [{'id': 'a', 'what': 'x'}, {'id': 'b', 'kind': 'conflict', 'what': 'x'}, {'kind': 'image'},

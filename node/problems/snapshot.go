@@ -71,11 +71,11 @@ type Data struct {
 	Limits      []Limit
 	CSI         CSI
 
-	GroupVolumeSwitches []GroupVolumeSwitch
-	UnreadyCopies       []UnreadyCopy
-	DivergedCopies      []DivergedCopy
-	GroupVolumes        map[string]bool // the names that stand for group volumes instead of services
-	RepairedCopies      []RepairedCopy
+	SplitVolumes   []SplitVolume
+	UnreadyCopies  []UnreadyCopy
+	DivergedCopies []DivergedCopy
+	GroupVolumes   map[string]bool // the names that stand for group volumes instead of services
+	RepairedCopies []RepairedCopy
 }
 
 // UnixTime is a time in seconds since the Unix epoch, or 0 if the time is unknown.
@@ -241,11 +241,11 @@ type Move struct {
 	Retained              string `json:"retainedInstanceId"`
 }
 
-// GroupVolumeSwitch is a service's first start on another node's copy of a group volume.
-type GroupVolumeSwitch struct {
-	Service, Volume, To string
-	From                []string
-	Time                time.Time
+// SplitVolume is a group volume with different data on several nodes.
+type SplitVolume struct {
+	Volume string // its path
+	Hosts  []string
+	InUse  []string // the hosts on which its users run
 }
 
 // Difference is a disagreement between the stored state and the nodes.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -165,7 +166,7 @@ func TestShelvedCopiesAreReportedWithTheirLastPass(t *testing.T) {
 	} {
 		r.Operation = wire.Arrange
 		result, err := n.call(id, r, nil)
-		if got := result.Shelved; err != nil || len(got) != 1 || got[0].ID != id || !got[0].Time.Equal(pass) {
+		if got := result.Shelved; err != nil || len(got) == 0 || got[0].ID != id || !got[0].Time.Equal(pass) {
 			t.Errorf("%s: got %+v, %v", r.Arrangement.Action, got, err)
 		}
 	}
@@ -193,5 +194,18 @@ func TestGroupVolumeIsNotFencedUnderATaskThatHasJustStarted(t *testing.T) {
 	n.users = []volume.User{{Container: "c"}}
 	if err := n.advanceUnused(t.Context(), volume.Volume{Installed: shopFiles}, 2); !errors.Is(err, volume.ErrInUse) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestDirectoryWithoutACopyIDIsListedOnlyIfItHasData(t *testing.T) {
+	n := newGroupNode(t)
+	check(t, os.MkdirAll(n.path("groups/_other/empty"), 0o755))
+	check(t, os.MkdirAll(n.path("groups/_other/full/data"), 0o755))
+	list := wire.Request{Operation: wire.Arrange, Arrangement: &wire.Arrangement{Action: wire.ListShelved}}
+	result, err := n.call("_other/full#11111111-0000", list, nil)
+	check(t, err)
+	got := slices.DeleteFunc(result.Shelved, func(c wire.ShelvedCopy) bool { return !strings.HasPrefix(c.ID, "_other/") })
+	if len(got) != 1 || got[0].ID != "_other/full#" || !got[0].Installed {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"slices"
 
 	"muster/isolate/lib/beneath"
 	"muster/isolate/volume/lineage"
@@ -64,21 +66,22 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 // maxListedCopies keeps a list within the size of a frame.
 const maxListedCopies = 500
 
-// listCopies describes the installed copies, and then the shelved ones.
+// listCopies describes the installed copies, the shelved ones, and then the directories that are no copies yet.
 func (s *Server) listCopies(ctx context.Context) ([]wire.ShelvedCopy, error) {
-	listed, err := s.listInstalled(ctx)
+	listed, unnamed, err := s.listInstalled(ctx)
 	if err != nil {
 		return nil, err
 	}
 	shelved, err := s.listShelved("")
-	listed = append(listed, shelved...)
+	listed = slices.Concat(listed, shelved, unnamed)
 	return listed[:min(len(listed), maxListedCopies)], err
 }
 
-func (s *Server) listInstalled(ctx context.Context) (listed []wire.ShelvedCopy, _ error) {
-	locations, err := s.cfg.Groups.GroupCopies().GroupVolumes()
+func (s *Server) listInstalled(ctx context.Context) (listed, unnamed []wire.ShelvedCopy, _ error) {
+	store := s.cfg.Groups.GroupCopies()
+	locations, err := store.GroupVolumes()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, at := range locations {
 		v, err := s.cfg.Groups.LocateVolume(at)
@@ -87,19 +90,36 @@ func (s *Server) listInstalled(ctx context.Context) (listed []wire.ShelvedCopy, 
 			continue
 		}
 		if v.CopyID == "" {
+			v.Installed = at
+			if !isEmptyVolume(v) {
+				unnamed = append(unnamed, wire.ShelvedCopy{
+					ID: store.CopyPrefix(at), Generation: v.History.Generation, Installed: true,
+				})
+			}
 			continue
 		}
 
 		users, err := s.cfg.Groups.LocationUsers(ctx, at)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		listed = append(listed, wire.ShelvedCopy{
 			ID: v.CopyID, Generation: v.History.Generation, Lineage: v.History.Lineage, Installed: true,
 			InUse: len(users) > 0,
 		})
 	}
-	return listed, nil
+	return listed, unnamed, nil
+}
+
+// isEmptyVolume reports whether a volume is known to have no files.
+func isEmptyVolume(v volume.Volume) bool {
+	dir, err := openVolume(v)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return errors.Is(err, io.EOF)
 }
 
 // listShelved describes the shelved copy with an ID, or all of them for "".

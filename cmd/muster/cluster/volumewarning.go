@@ -20,7 +20,7 @@ import (
 func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
 	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	var response struct{ Volumes []marathon.VolumeSet }
-	err := nodes.GetJSON(c.Context(), "/v2/volumes?untracked=true", &response)
+	err := nodes.GetJSON(c.Context(), allVolumesPath, &response)
 	if err != nil {
 		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", cli.DescribeError(err, nodes))
 	}
@@ -32,7 +32,7 @@ func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, 
 }
 
 func volumeWarning(v marathon.VolumeSet, permanent bool) string {
-	if v.Index == nil || v.State == services.Spare && !permanent || v.InstanceID == "" && !v.Shared {
+	if v.Index == nil || v.State == services.Spare && !permanent {
 		return ""
 	}
 	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)

@@ -18,14 +18,9 @@ import (
 
 // outline has the fields of a service or group that decide whether it may start without its data.
 type outline struct {
-	ID          string
-	Backup      *definition.Backup
-	Standby     *definition.Standby
-	Mode        string
-	Constraints []any
-	Container   struct {
-		Volumes []struct{ GroupVolume, Mode string }
-	}
+	ID                 string
+	Backup             *definition.Backup
+	Mode               string
 	Apps, Pods, Groups []outline
 }
 
@@ -56,13 +51,13 @@ func HasGlobal(definitions []any) bool {
 
 const backupLookupTimeout = 5 * time.Second
 
-// NoteEmptyStarts warns about unpinned group volumes, and about services with backups but no volumes. It is best
-// effort: the deployment reports invalid definitions and unreadable locations.
+// NoteEmptyStarts warns about services with backups but no volumes. It is best effort: the deployment reports
+// invalid definitions and unreadable locations.
 func NoteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) {
 	ctx, cancel := context.WithTimeout(c.Context(), backupLookupTimeout)
 	defer cancel()
 	for _, s := range outlinesOf(definitions) {
-		if noteUnpinnedGroupVolumes(c, s); s.Backup == nil {
+		if s.Backup == nil {
 			continue
 		}
 		if volumes, err := GetVolumes(c, nodes, s.ID); err != nil || len(volumes) > 0 {
@@ -73,16 +68,6 @@ func NoteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) 
 		if nodes.GetJSON(ctx, "/v2/backups/stored?"+query.Encode(), &stored) == nil && len(stored.Backups) > 0 {
 			output.Notef(c, "%s has no volumes, but %s has %s of it. To use that data, run "+
 				"`muster volume restore %[1]s`.", s.ID, s.Backup.To, output.Count(len(stored.Backups), "backup"))
-		}
-	}
-}
-
-func noteUnpinnedGroupVolumes(c *cobra.Command, s outline) {
-	for _, v := range s.Container.Volumes {
-		protected := (s.Standby != nil || s.Backup != nil) && v.Mode != "RO" // the service then follows its volume
-		if v.GroupVolume != "" && !protected && len(s.Constraints) == 0 && s.Mode != "global" {
-			output.Notef(c, "warning: %s may restart on another node, which has its own copy of the group volume %s: "+
-				"add a hostname constraint to keep the data", s.ID, v.GroupVolume)
 		}
 	}
 }

@@ -60,10 +60,7 @@ func (c *cluster) expectSnapshotToRestore(file string, flags ...string) {
 		c.retry("secret", "key", "import", fixture.Shared+"/secrets.key")
 	}
 
-	// A recovery tracks the shared volumes, because they may have moved since the snapshot was saved.
-	listing := c.readListing()
-	listing["services"] = strings.ReplaceAll(listing["services"], "follows: node", "follows: volumes")
-	c.expectListing(listing, func(v view) bool { return v.inSnapshot })
+	c.expectListing(c.readListing(), func(v view) bool { return v.inSnapshot })
 	if frameworks := c.retry("framework", "list"); !strings.Contains(frameworks, fixture.FrameworkName) {
 		c.t.Errorf("the stored framework is missing:\n%s", frameworks)
 	}

@@ -65,7 +65,7 @@ var views = map[string]view{
 	"virtual IPs":         {of: records("services", "name", only("id vip"))},
 	"ingress certificate": {of: one(all)},
 
-	"volumes":          {of: records("volumes", "instanceId", serviceVolume)},
+	"volumes":          {of: volumesByName},
 	"volumes on nodes": {of: records("nodes", "node", volumesOfNode)},
 	"moves":            {of: records("moves", "id", without("transfer"))},
 	"backups":          {of: backupSchedules, inSnapshot: true},
@@ -214,9 +214,21 @@ func deployment(record any) any {
 	return without("currentActions")(record)
 }
 
+// volumesByName names a group volume by its path, because its copy gets a random ID when the leader adopts it.
+func volumesByName(v any, _ time.Time) any {
+	out := indexBy(object(v)["volumes"], "instanceId", serviceVolume)
+	maps.Copy(out, indexBy(object(v)["volumes"], "groupVolume", func(record any) any {
+		if object(record)["groupVolume"] == nil {
+			return nil
+		}
+		return only("host state")(record)
+	}))
+	return out
+}
+
 // serviceVolume drops a deleted volume, whose record disappears some time after its node has reported the deletion.
 func serviceVolume(record any) any {
-	if object(record)["state"] == "wiping" {
+	if object(record)["state"] == "wiping" || object(record)["groupVolume"] != nil {
 		return nil
 	}
 	return only("serviceId index host agentId role state volumes")(record)

@@ -40,10 +40,10 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 	l.run("volume", "rm", l.retainedCopy())
 	old, moved := l.awaitVolumes(1, "trashed")[0], l.lastAck()
 
+	current := l.volumes("in use")[0]
 	l.definition += "  - {containerPath: files, mode: RW, groupVolume: files}\n"
 	l.run("service", "run", l.file(l.definition))
 	l.reject("is in use", "volume", "rm", "/files")
-	current := l.volumes("in use")[0]
 	l.run("service", "rm", "db", "--wipe")
 	l.run("volume", "rm", "/files")
 	l.awaitVolumes(3, "trashed")
@@ -68,6 +68,9 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 	}
 	l.reject("add --erase", "volume", "rm", kept.Entry)
 	l.run("volume", "rm", kept.Entry, "--erase")
+	for _, m := range l.Machines {
+		e2e.NoError(t, os.MkdirAll(filepath.Join(m.Dir, "group-volumes", "_", "files"), 0o755))
+	}
 	l.reject("add --node", "volume", "rm", "/files")
 	l.run("volume", "rm", "/files", "--node", old.Node, "--erase")
 	l.awaitVolumes(0, "trashed")

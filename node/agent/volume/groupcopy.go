@@ -56,9 +56,12 @@ func (s *Store) shelfOf(c groupCopy) string {
 	return filepath.Join(s.cfg.GroupDir, groupCopiesDir, c.uuid)
 }
 
+// CopyPrefix returns the part that precedes the UUID in the IDs of a group volume's copies.
+func (s *Store) CopyPrefix(at Location) string { return s.groupKey(at) + "#" }
+
 // installedCopy returns the ID of the copy that a history of the group volume at a location names, or "".
 func (s *Store) installedCopy(at Location, h lineage.Record) string {
-	if strings.HasPrefix(h.ID, s.groupKey(at)+"#") {
+	if strings.HasPrefix(h.ID, s.CopyPrefix(at)) {
 		return h.ID
 	}
 	return ""

@@ -15,6 +15,7 @@ type GroupMount struct {
 	Name     string // such as uploads or compose/data
 	Writable bool
 	Shared   bool // Compose keeps the only copy on one node, with all its users
+	PerNode  bool // a Compose file asks for separate data on each node
 }
 
 // Whole reports whether the mount has one volume. The names "." and "compose" stand for a directory of volumes.
@@ -41,16 +42,32 @@ func (a *App) GroupMounts() (all []GroupMount) {
 		name, _ := generation.SplitGroupPath(path.Clean(v.GroupVolume))
 		at := slices.IndexFunc(all, func(m GroupMount) bool { return m.Name == name })
 		if at < 0 {
-			at, all = len(all), append(all, GroupMount{Name: name,
-				Shared: composelabel.IsShared(a.Labels, path.Base(name))})
+			at = len(all)
+			all = append(all, GroupMount{
+				Name: name, Shared: composelabel.IsShared(a.Labels, path.Base(name)),
+				PerNode: composelabel.IsPerNode(a.Labels, path.Base(name)),
+			})
 		}
 		all[at].Writable = all[at].Writable || v.Mode != "RO"
 	}
 	return all
 }
 
+// IsSingleWriter reports whether the definition's only instance writes to a group volume, and must therefore stop before
+// its successor starts. Compose stops it first by default, so an extra instance there is the user's choice. An
+// autoscaled service has to tolerate one.
+func (a *App) IsSingleWriter() bool {
+	if a.Instances != 1 || a.IsGlobal() {
+		return false
+	}
+	if a.UpgradeStrategy.MaximumOverCapacity > 0 && (a.ComposeName() != "" || a.Autoscale != nil) {
+		return false
+	}
+	return slices.ContainsFunc(a.GroupMounts(), func(m GroupMount) bool { return m.Writable })
+}
+
 // `muster compose` gives the users of shared volumes a constraint on the host name. The cluster deletes it, and
-// records in a label that the definition follows its volumes. Until the cluster tracks one of those, they are on the
+// records in a label that the definition follows its volumes. Until one of those has a live copy, they are on the
 // node that the command has chosen.
 
 // VolumeNode returns the host name of the node with a Compose service's shared volumes, or "" if it has none or if the

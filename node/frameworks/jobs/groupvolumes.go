@@ -19,6 +19,8 @@ type volumeUsers struct {
 	jobs         map[string]bool // the IDs of the jobs that have been reported
 	changed      map[string]bool // the IDs of those that must be reported again
 	homesVersion int
+
+	proposed map[string]string // by job ID; see placement.JobVolumes
 }
 
 func groupOf(job string) string { return path.Dir(tenant.PathOfJob(job)) }
@@ -49,6 +51,7 @@ func (s *Scheduler) exchangeVolumes(all bool) {
 			report[id], s.volumes.jobs[id] = s.describeVolumeUser(j, !all), true
 		} else {
 			delete(s.volumes.jobs, id)
+			delete(s.volumes.proposed, id)
 		}
 	}
 	clear(s.volumes.changed)
@@ -61,7 +64,7 @@ func (s *Scheduler) describeVolumeUser(j *job, vacate bool) placement.JobVolumes
 	running, ran := map[string]bool{}, map[string]bool{}
 	for _, r := range slices.Concat(sortedRuns(j.active), sortedRuns(j.finished)) {
 		for t := range r.tasks.all() {
-			if !t.active() || r.template == nil {
+			if !t.active() || r.template == nil || len(r.template.mounts) == 0 {
 				continue
 			}
 			running[t.Agent] = true
@@ -74,18 +77,42 @@ func (s *Scheduler) describeVolumeUser(j *job, vacate bool) placement.JobVolumes
 	}
 	for _, r := range j.history.Runs {
 		for _, t := range r.Tasks {
-			if t.Status == Success {
+			if t.Status == Success && j.template.stored { // a changed definition may have gained its volumes since
 				ran[t.Agent] = true
 			}
 		}
 	}
+	if homes.Unplaced(j.template.mounts) == "" {
+		delete(s.volumes.proposed, j.ID)
+	}
 	return placement.JobVolumes{
 		App: j.template.volumeUser, Owner: j.consumer(),
 		Running: slices.Sorted(maps.Keys(running)), Ran: slices.Sorted(maps.Keys(ran)),
+		Proposed: s.volumes.proposed[j.ID],
 	}
 }
 
-// followVolumes restricts a request to the nodes that have a run's tracked volumes.
+// proposeNode offers an agent to those of a run's volumes that have no node yet. It reports whether the run must wait.
+func (s *Scheduler) proposeNode(r *run, agent string) bool {
+	j := s.jobs[r.Job]
+	if len(r.template.mounts) == 0 || j == nil || j.template == nil {
+		return false
+	}
+	homes, _ := s.policy.GroupVolumes.Homes(groupOf(r.Job)) // followVolumes has excluded all agents until they are loaded
+	name := homes.Unplaced(j.template.mounts)
+	if name == "" {
+		return false
+	}
+
+	if s.volumes.proposed[j.ID] == "" {
+		s.volumes.proposed[j.ID] = agent
+		s.noteVolumeUser(j.ID, j.template)
+	}
+	r.queue.refusal = "waiting for the nodes to report whether they have the volume " + name
+	return true
+}
+
+// followVolumes restricts a request to the nodes that have a run's volumes.
 func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
 	if len(r.template.mounts) == 0 {
 		return
@@ -107,15 +134,15 @@ func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
 	}
 }
 
-// awaitsTracking reports whether the other scheduler has yet to notice a job's backup field. A task would otherwise
-// create a volume before its backups have been looked for.
+// awaitsTracking reports whether the other scheduler has yet to notice one of a job's volumes. A task would
+// otherwise create it before its data has been looked for.
 func (s *Scheduler) awaitsTracking(id string, homes placement.VolumeHomes) bool {
 	j := s.jobs[id]
-	if s.policy.GroupVolumes == nil || j == nil || j.template == nil || j.Run.Backup == nil {
+	if s.policy.GroupVolumes == nil || j == nil || j.template == nil {
 		return false
 	}
 	return slices.ContainsFunc(j.template.mounts, func(m definition.GroupMount) bool {
-		return m.IsWritten() && homes[m.Name].ID == ""
+		return m.Whole() && homes[m.Name].ID == ""
 	})
 }
 

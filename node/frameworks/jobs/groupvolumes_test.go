@@ -39,3 +39,34 @@ func TestJobWaitsUntilTheBackupsOfItsVolumeHaveBeenChecked(t *testing.T) {
 		t.Errorf("got %d tasks, want 1", len(w.launched))
 	}
 }
+
+func TestJobProposesANodeForANewVolumeAndRunsWhereThatIs(t *testing.T) {
+	w := newWorld(t)
+	volumes := &placement.GroupVolumes{}
+	volumes.LoadHomes(map[string]map[string]placement.VolumeHome{})
+	w.policy.GroupVolumes = volumes
+	w.failOver()
+	w.create(jobJSON("shop.report", `"volumes":[{"containerPath":"out","mode":"RW","groupVolume":"out"}]`))
+	w.start("shop.report")
+	offer := func(agent string, wantTasks int) {
+		t.Helper()
+		w.offer(agent)
+		w.settle()
+		if len(w.launched) != wantTasks {
+			t.Fatalf("after an offer of %s, got %d tasks, want %d", agent, len(w.launched), wantTasks)
+		}
+	}
+	offer("a", 0) // the other scheduler has not noticed the volume
+
+	volumes.SetHome("/shop", "out", &placement.VolumeHome{ID: "/shop/@out", Unplaced: true})
+	offer("b", 0)
+	reported, _ := volumes.JobsSince(0)
+	if len(reported) != 1 || reported[0].Proposed == "" {
+		t.Fatalf("got the report %+v, want a proposal", reported)
+	}
+
+	copies := []placement.LiveCopy{{Agent: reported[0].Proposed, Host: "b"}}
+	volumes.SetHome("/shop", "out", &placement.VolumeHome{ID: "/shop/@out", Copies: copies})
+	offer("a", 0)
+	offer("b", 1)
+}

@@ -15,6 +15,11 @@ func (s *Scheduler) obstacle(r *run) *placement.Obstacle {
 		return nil
 	}
 
+	homes, _ := s.policy.GroupVolumes.Homes(groupOf(r.Job)) // there is no obstacle until they are loaded
+	if found := homes.Obstacle(r.template.app, groupOf(r.Job)); found != nil {
+		return found
+	}
+
 	tasks := r.tasksAtOnce(s.now)
 	request := &placement.Request{App: r.template.app}
 	s.followVolumes(r, request)

@@ -174,6 +174,9 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 			}
 			return false
 		}
+		if s.proposeNode(r, offer.Node.Agent) {
+			return false
+		}
 		instance := r.newInstance(number, s.driver.UUID(), offer.Node.Agent)
 		if r.template.def.defaultsToBatch() {
 			instance.Labels[tasklabel.CPUClass] = tasklabel.BatchClass

@@ -100,7 +100,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		waiting: waitingRuns{
 			queues: map[string]*queue{}, owners: map[owner]*ownerDemand{}, nodes: map[string]*placement.Node{},
 		},
-		volumes: volumeUsers{jobs: map[string]bool{}, changed: map[string]bool{}},
+		volumes: volumeUsers{jobs: map[string]bool{}, changed: map[string]bool{}, proposed: map[string]string{}},
 	}
 	s.driver.ObserveRecords(policy.ObserveRecord)
 	s.load(entries)

@@ -24,6 +24,7 @@ type template struct {
 
 	mounts     []definition.GroupMount
 	volumeUser *definition.App // app with the job's path as its ID; nil without mounts
+	stored     bool            // an earlier leader has accepted the definition
 
 	obstacleCache placement.ObstacleCache
 }
@@ -62,6 +63,7 @@ func (s *Scheduler) loadTemplate(def *Job) *template {
 	if err != nil {
 		return &template{def: def, problem: "the definition is invalid: " + err.Error()}
 	}
+	t.stored = true
 	return t
 }
 

@@ -13,8 +13,8 @@ import (
 	"muster/offers/tenant"
 )
 
-// GroupVolumes is what the schedulers tell each other about group volumes. The services' scheduler decides where the
-// tracked ones are, and the jobs' scheduler reports their other users. Either may lag behind the other, so the nodes
+// GroupVolumes is what the schedulers tell each other about group volumes. The services' scheduler decides where
+// they are, and the jobs' scheduler reports their other users. Either may lag behind the other, so the nodes
 // fence the volumes too. For the jobs, a nil value tracks nothing.
 type GroupVolumes struct {
 	// OnHomes and OnJobs are called after each change. They must not block, and may be nil.
@@ -33,11 +33,12 @@ type VolumeHome struct {
 	ID      string
 	Wait    string // why no task may start on any node, or ""
 	Copies  []LiveCopy
-	Shared  bool             // see definition.GroupMount
 	PerNode bool             // a global service uses it, so each node has its own data
 	Unused  map[string]bool  // the agents with a copy that tasks must not mount
 	Vacate  map[string]bool  // the agents on which its users must stop
 	Owner   catalog.Consumer // whose secrets its backups use
+
+	Unplaced bool // it has no node yet, so a job must propose one instead of starting there
 }
 
 // LiveCopy is the directory of a group volume that tasks mount on one node.
@@ -53,7 +54,9 @@ type JobVolumes struct {
 	App     *definition.App // its ID is the job's path
 	Owner   catalog.Consumer
 	Running []string // the agents with its tasks, sorted
-	Ran     []string // the agents of its earlier tasks, sorted
+	Ran     []string // the agents of its earlier tasks, sorted; nil once its definition has changed in this term
+
+	Proposed string // an agent on which a task could start if its Unplaced volumes were there, or ""
 }
 
 // Reset prepares for a new term.
@@ -97,8 +100,8 @@ func (g *GroupVolumes) SetJobs(changed map[string]JobVolumes, replace bool) {
 		}
 		for id, j := range changed {
 			old := g.jobs[id]
-			if g.jobs == nil || old.App == j.App && slices.Equal(old.Running, j.Running) &&
-				slices.Equal(old.Ran, j.Ran) {
+			sameAgents := slices.Equal(old.Running, j.Running) && slices.Equal(old.Ran, j.Ran) && old.Proposed == j.Proposed
+			if g.jobs == nil || (old.App == j.App && sameAgents) {
 				continue
 			}
 			if g.jobs[id], differs = j, true; j.App == nil {
@@ -180,6 +183,18 @@ type VolumeUser struct {
 	Mounts   []definition.GroupMount
 	IsJob    bool
 	Resident bool // the task has to start on the node of its persistent volumes
+
+	Own map[string]bool // the agents whose copies it has used, if a volume has several
+}
+
+// Unplaced returns the name of a mounted volume that needs the proposal of a node, or "".
+func (homes VolumeHomes) Unplaced(mounts []definition.GroupMount) string {
+	for _, m := range mounts {
+		if homes[m.Name].Unplaced && !m.PerNode {
+			return path.Base(m.Name)
+		}
+	}
+	return ""
 }
 
 // Locates reports whether one of the mounts has a tracked volume with the scope shared.
@@ -200,17 +215,23 @@ func (homes VolumeHomes) HasLeft(mounts []definition.GroupMount, agent string) b
 // Exclusion returns why a user's tracked volumes keep it from starting on a node, or "".
 func (homes VolumeHomes) Exclusion(u VolumeUser, n *Node) string {
 	for _, m := range u.Mounts {
-		if why := homes[m.Name].exclusion(u, n); why != "" {
+		if why := homes[m.Name].exclusion(u, m, n); why != "" {
 			return fmt.Sprintf("the volume %s %s", path.Base(m.Name), why)
 		}
 	}
 	return ""
 }
 
-func (h VolumeHome) exclusion(u VolumeUser, n *Node) string {
+func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) string {
 	if h.Wait != "" {
 		return h.Wait
 	}
+	perNode := h.PerNode || m.PerNode
+	isGuess := !perNode && len(h.Copies) > 1 && !u.Resident && !u.Own[n.Agent] && h.CountCopiesFor(u.App) > 1
+	if isGuess {
+		return "has different data on several nodes: see `muster status`"
+	}
+
 	for _, c := range h.Copies {
 		switch {
 		case c.Agent == n.Agent && u.IsJob:
@@ -221,7 +242,7 @@ func (h VolumeHome) exclusion(u VolumeUser, n *Node) string {
 			return cmp.Or(c.Wait, "is on an earlier node of this name")
 		}
 	}
-	if len(h.Copies) == 0 || !h.Unused[n.Agent] && (h.PerNode || !h.Shared && h.mayAddCopy(u)) {
+	if len(h.Copies) == 0 || (perNode && !h.Unused[n.Agent] && (u.App.IsGlobal() || h.mayAddCopy(u))) {
 		return ""
 	}
 	if c := h.Copies[0]; len(h.Copies) == 1 {
@@ -230,8 +251,50 @@ func (h VolumeHome) exclusion(u VolumeUser, n *Node) string {
 	return "is on other nodes"
 }
 
-// mayAddCopy reports whether a user gets its own data on another node, as it would if the volume were not tracked. That
-// is the case only if it does not take the place of a task that had one of the copies.
+// CountCopiesFor returns how many live copies a definition's pools and constraints permit. A lost copy counts too.
+func (h VolumeHome) CountCopiesFor(a *definition.App) (count int) {
+	matches := Matcher(a)
+	for _, c := range h.Copies {
+		if c.Node == nil || matches(c.Node) {
+			count++
+		}
+	}
+	return count
+}
+
+// Obstacle returns an obstacle if a definition excludes the node of one of its volumes, or if two of those are on
+// different nodes. Otherwise it returns nil.
+func (homes VolumeHomes) Obstacle(a *definition.App, group string) *Obstacle {
+	var firstName, firstHost string
+	for _, m := range a.GroupMounts() {
+		h := homes[m.Name]
+		if h.PerNode || m.PerNode || len(h.Copies) != 1 || h.Copies[0].Node == nil || h.Copies[0].Wait != "" {
+			continue
+		}
+
+		name, host := path.Join(group, m.Name), h.Copies[0].Host
+		if h.CountCopiesFor(a.FollowingVolumes(true)) == 0 {
+			return &Obstacle{
+				Kind:   ObstacleConstraints,
+				Cause:  fmt.Sprintf("the volume %s is on %s, which its constraints or pools exclude", name, host),
+				Remedy: fmt.Sprintf("correct them, or run `muster service move %s --to NODE`", name),
+			}
+		}
+		if firstHost == "" {
+			firstName, firstHost = name, host
+		} else if host != firstHost {
+			return &Obstacle{
+				Kind:   ObstacleConstraints,
+				Cause:  fmt.Sprintf("the volume %s is on %s, but %s is on %s", firstName, firstHost, name, host),
+				Remedy: fmt.Sprintf("run `muster service move %s --to %s`", name, firstHost),
+			}
+		}
+	}
+	return nil
+}
+
+// mayAddCopy reports whether a user of a volume with data per node gets its own data on another node. That is the case
+// only if it does not take the place of a task that had one of the copies.
 func (h VolumeHome) mayAddCopy(u VolumeUser) bool {
 	matches, usable := Matcher(u.App), 0
 	for _, c := range h.Copies {

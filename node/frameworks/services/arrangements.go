@@ -211,10 +211,15 @@ func (u updater) dropReplacedCopy(i *Instance, agent string) {
 			}
 		}
 	}
+	wasSplit := u.isSplit()
 	u.deleteInstance(i)
 	if m, known := u.agentTable.byID[agent]; known && !u.volume.unused {
 		u.replaceVolumeHost(i.Host, "")
-		u.adoptCopyOn(u.now, i.Index, m.Node)
+		if wasSplit {
+			u.beginCopySearch() // it stays a live copy only if it has data
+		} else {
+			u.adoptCopyOn(u.now, i.Index, m.Node)
+		}
 	}
 	u.volume.unused = len(u.users()) == 0
 }

@@ -21,7 +21,7 @@ func (s *Scheduler) needsMove(v VolumeSet) bool {
 	}
 	if slices.ContainsFunc(s.services[v.Service].trackedVolumes(), func(other *Service) bool {
 		i := other.onlyCopy()
-		return other.volume.Shared && i != nil && i.Agent != v.Agent // the instance could not start next to v
+		return other.bindsUsers() && i != nil && i.Agent != v.Agent // the instance could not start next to v
 	}) {
 		return true
 	}

@@ -79,7 +79,7 @@ func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
 
 func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
 	w := newReplacingWorld(t)
-	w.steps(`run :: {"id":"/db","cmd":"serve",
+	w.steps("nodes a b", `run :: {"id":"/db","cmd":"serve",
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
 		"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING", "lead")
 	for host, want := range map[string]string{"a": "files", "b": ""} {
@@ -89,26 +89,6 @@ func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
 			t.Errorf("on %s: got %q, want %q", host, got, want)
 		}
 	}
-}
-
-func TestSwitchToAnotherCopyOfGroupVolumeIsReported(t *testing.T) {
-	w := moveWorld{newWorld(t)}
-	const resources = " cpus:4;mem:4096;ports:[31000-31010]"
-	expect := func(host string, steps ...string) {
-		t.Helper()
-		w.steps(steps...)
-		if got := w.s.GroupVolumeSwitches(w.now)["/db"]; got.To != host {
-			t.Fatalf("got %+v, want the host %q", got, host)
-		}
-	}
-	expect("", `run :: {"id":"/db","cmd":"serve",
-		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
-		"offer a"+resources, "is db#1 RUNNING")
-	expect("b", "is db#1 FAILED", "wait 1m", "offer b"+resources, "is db#2 RUNNING", "lead")
-	if got := w.s.GroupVolumeSwitches(w.now.Add(groupVolumeWarningPeriod)); len(got) > 0 {
-		t.Errorf("the warning has not expired: %+v", got)
-	}
-	expect("", "is db#2 FAILED", "wait 1m", "offer a"+resources, "is db#3 RUNNING")
 }
 
 // A service that is newer than the recovered state may still run on a node that has not reported yet.

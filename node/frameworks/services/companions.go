@@ -41,7 +41,7 @@ func (v volumeRef) neighbors() (found []volumeRef) {
 	}
 	addTracked := func(volumes []*Service) {
 		for _, other := range volumes {
-			if i := other.onlyCopy(); i != nil && (other.volume.Shared || i.Host == own.Host) {
+			if i := other.onlyCopy(); i != nil && (other.bindsUsers() || i.Host == own.Host) {
 				found = append(found, volumeRef{other, i.Index})
 			}
 		}
@@ -55,7 +55,7 @@ func (v volumeRef) neighbors() (found []volumeRef) {
 			continue
 		}
 		for _, i := range u.service.sortedInstances() {
-			if i.Resident() && (u.Shared || i.Host == own.Host) {
+			if i.Resident() && (v.sv.bindsUsers() || i.Host == own.Host) {
 				found = append(found, volumeRef{u.service, i.Index})
 			}
 		}
@@ -68,31 +68,6 @@ func (sv *Service) companions(index int) []volumeRef {
 		return nil
 	}
 	return withCompanions(volumeRef{sv, index})[1:]
-}
-
-// untrackedCompanions returns the IDs of the volumes that would be companions of a service's or a tracked volume's
-// copies if they were tracked. Their users would otherwise follow a move, and find them empty.
-func (sv *Service) untrackedCompanions() (untracked []string) {
-	var ids []string
-	for _, v := range append(sv.trackedVolumes(), sv) {
-		if v.volume != nil && !v.volume.PerNode {
-			ids = append(ids, v.id)
-		}
-	}
-	for n := 0; n < len(ids); n++ {
-		for _, u := range sv.volumeIndex.users[ids[n]] {
-			for _, m := range u.mounts {
-				switch id := GroupVolumeID(u.group, m.Name); {
-				case slices.Contains(ids, id):
-				case sv.services[id] != nil:
-					ids = append(ids, id)
-				case m.HoldsData() && sv.untrackedAgent(id) != "":
-					ids, untracked = append(ids, id), append(untracked, id)
-				}
-			}
-		}
-	}
-	return untracked
 }
 
 // agentOfCompanions returns the agent that an index's companions are on or are moving to, or "" if all are lost.

@@ -22,8 +22,7 @@ const maxReportedGeneration = math.MaxUint32
 
 // AgentsToSearchForCopies returns the nodes that have not listed their copies of group volumes to this leader.
 func (s *Scheduler) AgentsToSearchForCopies() (nodes []placement.Node) {
-	mayLackVolumes := s.recoverer.current != nil && len(s.volumeIndex.users) > 0
-	if len(s.volumeIndex.tracked) == 0 && !mayLackVolumes {
+	if len(s.volumeIndex.tracked) == 0 {
 		return nil
 	}
 	s.resetLiveness()
@@ -36,9 +35,14 @@ func (s *Scheduler) AgentsToSearchForCopies() (nodes []placement.Node) {
 	return nodes
 }
 
-// AwaitedCopyLists is AgentsToSearchForCopies during a recovery. At other times, only users' requests need the lists.
+// AwaitedCopyLists is AgentsToSearchForCopies during a recovery, or while a volume's node is unknown. At other times,
+// only users' requests need the lists.
 func (s *Scheduler) AwaitedCopyLists() []placement.Node {
-	if s.recoverer.current == nil {
+	awaited := s.recoverer.current != nil
+	for _, sv := range s.volumeIndex.tracked {
+		awaited = awaited || sv.wantsCopyLists()
+	}
+	if !awaited {
 		return nil
 	}
 	return s.AgentsToSearchForCopies()
@@ -63,10 +67,15 @@ func (s *Scheduler) RecordCopyList(now time.Time, agent string, listed []protect
 	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b protection.ShelvedCopy) int {
 		return cmp.Or(compareBool(b.Installed, a.Installed), cmp.Compare(b.Generation, a.Generation))
 	})
-	s.trackMovedVolumes(now, m.Node, listed)
 	setKey(&s.volumeIndex.searched, agent, true)
 	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.tracked)) {
 		sv := s.services[id]
+		if sv.wantsCopyLists() {
+			for _, c := range listed {
+				sv.recordFoundDirectory(m.Node, c)
+			}
+			s.changed[id] = true
+		}
 		prefix := copyPrefix(sv.volume.Group, sv.volume.Name)
 		for _, c := range listed {
 			if uuid, own := strings.CutPrefix(c.ID, prefix); own && isUUID(uuid) && c.Generation <= maxReportedGeneration {
@@ -75,45 +84,6 @@ func (s *Scheduler) RecordCopyList(now time.Time, agent string, listed []protect
 		}
 	}
 	s.Tick(now)
-}
-
-// trackSharedVolumes keeps the users of a recovered state's shared volumes from starting before all nodes have listed
-// their copies. A volume may have been recovered on another node since, while its own node could not be told.
-func (s *Scheduler) trackSharedVolumes() {
-	if s.recoverer.current == nil || !s.recoverer.awaitsLists() {
-		return
-	}
-	s.trackRecoveredVolumes(func(v VolumeSet) bool { return v.Shared })
-}
-
-// trackMovedVolumes tracks the volumes whose first move or recovery is missing from a recovered state.
-func (s *Scheduler) trackMovedVolumes(now time.Time, n *placement.Node, listed []protection.ShelvedCopy) {
-	if s.recoverer.current == nil || len(listed) == 0 {
-		return
-	}
-	s.trackRecoveredVolumes(func(v VolumeSet) bool {
-		u := s.volumeIndex.users[v.Service][0]
-		hasMoved := func(c protection.ShelvedCopy) bool {
-			return strings.HasPrefix(c.ID, copyPrefix(u.group, u.Name)) && c.Generation > generation.First
-		}
-		return slices.ContainsFunc(listed, hasMoved) && (!n.Confined() || placement.Matcher(u.app.FollowingVolumes(true))(n))
-	})
-	s.settle(now)
-}
-
-// trackRecoveredVolumes tracks the selected volumes on the nodes where the recovered state has them.
-func (s *Scheduler) trackRecoveredVolumes(selected func(VolumeSet) bool) {
-	untracked := s.UntrackedVolumes()
-	for _, v := range untracked {
-		if selected(v) {
-			s.trackVolume(v.Service)
-		}
-	}
-	for _, v := range untracked {
-		if sv := s.services[v.Service]; sv != nil { // it is as old as the recovered state, so it is not accepted yet
-			sv.adoptCopyOn(s.recoverer.current.Time, 0, s.agentTable.byID[v.Agent].Node)
-		}
-	}
 }
 
 // recordListedCopy applies one entry of a list. found is the record that the copy gets if it has none.
@@ -138,7 +108,7 @@ func (s *Scheduler) recordListedCopy(now time.Time, sv *Service, found *Instance
 		found.Index = live.Index
 	}
 	competes := s.recoverer.current != nil && live != nil && c.Generation > 0 &&
-		(sv.volume.Shared || c.Generation > generation.First)
+		(sv.bindsUsers() || c.Generation > generation.First)
 	switch {
 	case live != nil && live.Agent == found.Agent && s.isPlaceholderFor(sv, live, c):
 		found.Staged = live.Staged

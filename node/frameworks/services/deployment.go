@@ -147,7 +147,6 @@ func (s *Scheduler) redefine(sv *Service, a *definition.App, images imageChoice)
 	s.changed[sv.id] = true
 	if sv.App != a {
 		if a == nil {
-			sv.keepAwaitedCopies()
 		}
 		sv.markAbandoned(a)
 		sv.recordStoppedGroupVolumes(a)

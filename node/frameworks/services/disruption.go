@@ -98,7 +98,7 @@ func bounds(a *definition.App) (floor, ceiling int) {
 	n := float64(a.Instances)
 	floor = int(math.Ceil(n*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
 	ceiling = int(math.Floor(n*(1+a.UpgradeStrategy.MaximumOverCapacity) + 1e-9))
-	if a.IsResident() || a.ExclusiveCSI() { // only one task at a time can use a volume
+	if a.IsResident() || a.ExclusiveCSI() || a.IsSingleWriter() { // only one task at a time can use a volume
 		return max(min(floor, a.Instances-1), 0), a.Instances
 	}
 	// Allow at least one instance more than the minimum, or no instance could ever be replaced.
@@ -143,13 +143,14 @@ func (sv *Service) excusedFromRollout(i *Instance) bool {
 }
 
 // awaitsImages reports whether a ready instance without a running replacement must wait until its node has the new
-// images. The download then adds no downtime, and an image that cannot be pulled causes none. See also awaitsNetwork.
+// images. The download then adds no downtime, and an image that cannot be pulled causes none. It also waits
+// while its successor would lack a network, or could not start where its group volumes are.
 func (u updater) awaitsImages(c *census, i *Instance) bool {
 	replacement := c.replacementOf(i)
 	if !u.ready(i) || u.upToDate(i) || (replacement != nil && replacement.Running()) {
 		return false
 	}
-	return u.awaitsNetwork(i) || !u.images.hasImages(u.Service, i.Agent, i.Host)
+	return u.awaitsNetwork(i) || u.volumeObstacle(u.target()) != nil || !u.images.hasImages(u.Service, i.Agent, i.Host)
 }
 
 // awaitsNetwork reports whether an instance's volumes bind it to a node that could not give its next task a network.

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"strings"
 	"testing"
 
 	"muster/node/frameworks/placement"
@@ -107,29 +106,33 @@ func (w moveWorld) wantGroupVolumeExpected(host string, want bool) {
 func TestLostGroupVolumeIsAwaitedAfterItsServiceIsRecreated(t *testing.T) {
 	withLossPolicy(t, true, withGroupVolume, func(t *testing.T, w moveWorld) {
 		definition := *w.s.App("/db")
+		w.steps("wait 5s")
+		filesWorld{w}.arrange()
 		w.wantGroupVolumeExpected("c", false)
 		w.steps("nodes a=unreachable", "wait 5s")
 		w.wantGroupVolumeExpected("a", true)
 		w.wantGroupVolumeExpected("c", !definition.IsGlobal())
-		w.replaceNode().wantStart("b:a", true)
-		w.steps("is db#2 FAILED")
-		w.s.services["/db"].LastFailure.GroupVolume = "/files"
-		w.wantReported(1, 0)
+		w.replaceNode().wantStart("b:a", false)
 
 		w.apply(Change{"/db": nil}, true, nil)
 		if w.steps("wait 5s", "lead"); w.s.services["/db"] != nil {
 			t.Fatal("the service still exists")
 		}
 		w.apply(Change{"/db": &definition}, true, nil)
-		w.wantGroupVolumeExpected("a", true)
-		w.wantStart("b:a", true)
-		w.steps("is db#3 RUNNING")
-		for key := range w.entries {
-			if strings.HasPrefix(key, awaitedKeys) {
-				t.Errorf("%s is still stored", key)
-			}
-		}
+		w.wantStart("b:a", false)
 	})
+}
+
+func TestCopyThatADeletedServiceHasLostIsAwaitedUntilATaskRunsOnIt(t *testing.T) {
+	w, key := moveWorld{newWorld(t)}, groupVolumeCopy{"/", "files", "a"}.key()
+	w.entries[key] = []byte(`{"group":"/","volume":"files","host":"a"}`)
+	w.steps("lead", "nodes a", `run :: {"id":"/db","cmd":"serve",`+withGroupVolume+`}`)
+	w.wantGroupVolumeExpected("a", true)
+	w.wantStart("a", true)
+	w.steps("is db#1 RUNNING")
+	if w.entries[key] != nil {
+		t.Errorf("%s is still stored", key)
+	}
 }
 
 func TestOnlyAnUnfencedOrphanMayHaveNewerData(t *testing.T) {

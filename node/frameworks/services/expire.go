@@ -31,7 +31,7 @@ func (u updater) expireInstance(i *Instance) {
 	killOverdue := i.Killed.After(u.now) || !u.now.Before(i.Killed.Add(driver.RetryInterval))
 
 	switch {
-	case stopping && !i.Unreachable.IsZero():
+	case stopping && !i.Unreachable.IsZero() && !u.awaitsWriter(i):
 		// The kill cannot be confirmed while the agent is unreachable. The leader delivers it if the agent returns.
 		u.suspend(i)
 	case u.mayExpunge(i):

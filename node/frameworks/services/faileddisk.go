@@ -12,7 +12,8 @@ import (
 // that, so it stays if it would leave data behind.
 func (sv *Service) leavesFailedDisk(i *Instance) bool {
 	a := sv.Active
-	return i.Evacuation == driver.DiskFailure && a != nil && !a.IsGlobal() && !i.Resident() && !writesToNode(a)
+	return i.Evacuation == driver.DiskFailure && a != nil && !a.IsGlobal() && !i.Resident() && !writesToNode(a) &&
+		sv.agentOfCopy(i) != i.Agent
 }
 
 // awaitsOtherNode reports whether an instance that must stop before its replacement starts keeps running on a failed

@@ -45,6 +45,7 @@ func TestRecalledCopyHasTheAgeOfItsData(t *testing.T) {
 
 func TestUnrecordedCopyIsListedAndSuggested(t *testing.T) {
 	w := newProtectedFilesWorld(newWorld(t))
+	w.steps("lead")
 	w.find(w.now)
 	w.find(w.now)
 	if got := w.s.AgentsToSearchForCopies(); len(got) != 1 || got[0].Host != "a" {

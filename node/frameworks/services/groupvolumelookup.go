@@ -1,9 +1,7 @@
 package services
 
 import (
-	"maps"
 	"path"
-	"slices"
 
 	"muster/node/frameworks/placement"
 )
@@ -43,36 +41,6 @@ func (s *Scheduler) RelatedIDs(id string, companions bool) map[string]bool {
 		ids[v.sv.id] = true
 	}
 	return ids
-}
-
-// untrackedAgent returns the agent with the only data of an untracked volume, or "" if there is not exactly one.
-func (s *state) untrackedAgent(id string) string {
-	users := s.volumeIndex.users[id]
-	s.refreshAgents()
-	if !users[0].Whole() || slices.ContainsFunc(users, func(u volumeUser) bool { return u.app.IsGlobal() }) {
-		return ""
-	}
-	var agents []string
-	if host := chosenHost(users); host != "" {
-		agents = s.agentsNamed(host)
-	} else {
-		agents = s.agentsOfUsers(users, true)
-	}
-	if len(agents) != 1 {
-		return ""
-	}
-	return agents[0]
-}
-
-// UntrackedVolumes returns the other group volumes that a move could take off their nodes, sorted by ID.
-func (s *Scheduler) UntrackedVolumes() (all []VolumeSet) {
-	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.users)) {
-		if agent := s.untrackedAgent(id); s.services[id] == nil && agent != "" {
-			where := placement.Reservation{Agent: agent, Host: s.agentTable.byID[agent].Host}
-			all = append(all, s.describeGroupCopy(VolumeSet{Reservation: where, Service: id, State: InUse, Live: true}))
-		}
-	}
-	return all
 }
 
 // describeGroupCopy completes a VolumeSet if it is a copy of a group volume.

@@ -4,7 +4,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/offers/extension/generation"
@@ -19,29 +18,6 @@ const maxGroupVolumeHosts = 64
 
 // maxReplaceableHosts is the limit for a global service, which evicts the oldest host.
 const maxReplaceableHosts = 1024
-
-// groupVolumeWarningPeriod is how long a GroupVolumeSwitch is reported.
-const groupVolumeWarningPeriod = 24 * time.Hour
-
-// GroupVolumeSwitch records that a service has left a node's copy of a group volume for one that it has never used.
-type GroupVolumeSwitch struct {
-	Volume string    `json:"volume"`
-	From   []string  `json:"from"` // the hosts of the copies that it used before
-	To     string    `json:"to"`
-	Time   time.Time `json:"time"`
-}
-
-// GroupVolumeSwitches returns the recent switches of the services that still use the new copy, by service ID.
-func (s *Scheduler) GroupVolumeSwitches(now time.Time) map[string]GroupVolumeSwitch {
-	recent := map[string]GroupVolumeSwitch{}
-	for id, sv := range s.services {
-		if last := sv.groupVolumeSwitch; last != nil && now.Sub(last.Time) < groupVolumeWarningPeriod &&
-			slices.ContainsFunc(sv.sortedInstances(), func(i *Instance) bool { return i.Host == last.To }) {
-			recent[id] = *last
-		}
-	}
-	return recent
-}
 
 // writableGroupVolumes returns the group volumes that a service expects to find again.
 func writableGroupVolumes(a *definition.App) (names []string) {
@@ -70,11 +46,6 @@ func (u updater) recordGroupVolumes(i *Instance, status *mesos.TaskStatus) {
 			if a.IsGlobal() || a.VersionInfo.LastConfigChange != i.Config || slices.Contains(hosts, i.Host) ||
 				len(hosts) >= maxGroupVolumeHosts {
 				continue
-			}
-			// An added instance leaves no copy behind, and neither does the user of a tracked volume.
-			tracked := u.volumeIndex.tracked[GroupVolumeID(path.Dir(u.id), u.groupVolumeOn(i.Host, name).Volume)]
-			if u.App != nil && tracked == nil && len(hosts) >= max(u.App.Instances, 1) {
-				u.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: u.now}
 			}
 			setKey(&u.groupVolumeHosts, name, append(hosts, i.Host))
 			u.store()

@@ -16,7 +16,7 @@ func (sv *Service) mayHaveData() bool {
 		return true
 	}
 	hasStarted := func(i *Instance) bool { return i.Resident() && i.Agent != instance.UnknownAgent }
-	return sv.volume != nil && (len(sv.agentsOfUsers(sv.users(), true)) > 0 ||
+	return sv.volume != nil && (len(sv.agentsOfWriters(true)) > 0 ||
 		slices.ContainsFunc(sv.users(), func(u volumeUser) bool {
 			return u.Writable && u.service != nil && slices.ContainsFunc(u.service.sortedInstances(), hasStarted)
 		}))
@@ -74,7 +74,7 @@ func (mv *mover) restartEarlyReaders(now time.Time, sv *Service, restored *Insta
 			continue
 		}
 		for _, task := range u.service.sortedInstances() {
-			if !task.Dormant && (u.Shared && !sv.volume.PerNode || task.Agent == restored.Agent) {
+			if !task.Dormant && (sv.bindsUsers() || task.Agent == restored.Agent) {
 				mv.kill(now, task)
 			}
 		}

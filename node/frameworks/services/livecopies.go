@@ -27,14 +27,22 @@ func (u updater) adoptLiveCopies() {
 	}
 	for _, agent := range u.agentsWithData() {
 		if m, known := u.agentTable.byID[agent]; known && !taken[agent] && !taken[m.Host] {
-			since := u.now
-			if r := u.recoverer.current; r != nil && u.recoverer.awaitsLists() { // it may have moved, so it is not accepted yet
-				since = r.Time
-			}
-			u.adoptCopyOn(since, u.highestIndex(-1)+1, m.Node)
+			u.adoptExistingCopy(m.Node)
 			taken[agent], taken[m.Host] = true, true
 		}
 	}
+}
+
+func (u updater) adoptExistingCopy(n *placement.Node) {
+	since := u.now
+	if u.awaitsRecoveryLists() { // it may have moved, so it is not accepted yet
+		since = u.recoverer.current.Time
+	}
+	u.adoptCopyOn(since, u.highestIndex(-1)+1, n)
+}
+
+func (u updater) awaitsRecoveryLists() bool {
+	return u.recoverer.current != nil && u.recoverer.awaitsLists()
 }
 
 func (sv *Service) adoptCopyOn(now time.Time, index int, n *placement.Node) {
@@ -45,22 +53,27 @@ func (sv *Service) adoptCopyOn(now time.Time, index int, n *placement.Node) {
 }
 
 // agentsWithData returns the agents on which the volume is in use, or belongs if it has the scope shared.
-func (sv *Service) agentsWithData() []string {
-	shared, first := sv.volume.Shared && !sv.volume.PerNode, len(sv.Instances) == 0
-	if shared && !first {
+func (u updater) agentsWithData() []string {
+	shared, first := u.volume.Shared && !u.volume.PerNode, len(u.Instances) == 0
+	if !first && !u.hasDataPerNode() {
 		return nil
 	}
-	used := sv.agentsOfUsers(sv.users(), first)
+	used := u.agentsOfWriters(first)
 	if !shared {
 		return used
 	}
-	switch beside := sv.agentOfOtherVolumes(); {
+
+	// A copy of an unused volume would keep a later user from looking for its backups. See mayHaveData.
+	if len(used) == 0 && !slices.ContainsFunc(u.users(), volumeUser.protects) && !u.awaitsRecoveryLists() {
+		return nil
+	}
+	switch beside := u.agentOfOtherVolumes(); {
 	case beside != "" && (len(used) == 0 || slices.Contains(used, beside)):
 		return []string{beside}
 	case beside != "":
 		return used[:1]
 	}
-	return sv.agentsNamed(chosenHost(sv.users()))
+	return u.agentsNamed(chosenHost(u.users()))
 }
 
 // chosenHost returns the node that `muster compose` has chosen for the users of a shared volume, or "".
@@ -73,26 +86,31 @@ func chosenHost(users []volumeUser) (host string) {
 	return host
 }
 
-// agentsOfUsers returns the agents on which users write to a volume. With past, it adds those on which they have.
-func (s *state) agentsOfUsers(users []volumeUser, past bool) []string {
+// agentsOfWriters returns the agents on which users write to a volume. With past, it adds those on which they have.
+func (sv *Service) agentsOfWriters(past bool) []string {
 	var agents, hosts []string
-	for _, u := range users {
+	for _, u := range sv.users() {
 		if !u.Writable {
 			continue
 		}
-		if agents = append(agents, u.job.Running...); past {
-			agents, hosts = append(agents, u.job.Ran...), append(hosts, u.hosts()...)
+		agents = append(agents, u.job.Running...)
+		if past {
+			hosts = append(hosts, u.hosts()...)
+		}
+		if past && !sv.volume.loaded { // otherwise a run with the volume would have left a copy
+			agents = append(agents, u.job.Ran...)
 		}
 		if u.service != nil {
 			for _, i := range u.service.Instances {
-				if i.Running() && !i.Dormant && i.Config == u.app.VersionInfo.LastConfigChange {
+				started := i.Running() || (past && !sv.volume.loaded) // a leader of 0.7.0 may just have launched it
+				if started && !i.Dormant && i.Config == u.app.VersionInfo.LastConfigChange {
 					agents = append(agents, i.Agent)
 				}
 			}
 		}
 	}
-	agents = slices.DeleteFunc(append(agents, s.agentsNamed(hosts...)...), func(agent string) bool {
-		return s.agentTable.byID[agent].Node == nil
+	agents = slices.DeleteFunc(append(agents, sv.agentsNamed(hosts...)...), func(agent string) bool {
+		return sv.agentTable.byID[agent].Node == nil
 	})
 	slices.Sort(agents)
 	return slices.Compact(agents)
@@ -122,6 +140,14 @@ func (sv *Service) agentOfOtherVolumes() string {
 	return ""
 }
 
+// hasDataPerNode reports whether a global service or a Compose file asks for a separate copy on each node.
+func (sv *Service) hasDataPerNode() bool {
+	return sv.volume.PerNode || slices.ContainsFunc(sv.users(), func(u volumeUser) bool { return u.PerNode })
+}
+
+// bindsUsers reports whether all users of a tracked volume have to run on one node.
+func (sv *Service) bindsUsers() bool { return len(sv.Instances) <= 1 && !sv.hasDataPerNode() }
+
 // onlyCopy returns the instance of a tracked volume if all its users share one, and otherwise nil.
 func (sv *Service) onlyCopy() *Instance {
 	if len(sv.Instances) != 1 || sv.volume.PerNode {
@@ -146,5 +172,25 @@ func (u updater) locateLiveCopies() {
 			u.backups.markLost(u.Service, i)
 		}
 		i.AgentMissing = !known || m.state == agentUnreachable
+	}
+}
+
+// dropDispensableCopies forgets the lost copies of an unprotected volume if all of its writers are to start empty.
+func (u updater) dropDispensableCopies() {
+	if u.volume.Shared || u.hasBackups() || u.wantsStandby() || !u.hasWriter() {
+		return
+	}
+	for _, i := range u.sortedInstances() {
+		if !i.Lost || u.activeMove(i.Index) != nil || len(u.unusedCopies()) > 0 {
+			continue
+		}
+		_, declared := u.replacementOf(i)
+		waits := func(user volumeUser) bool {
+			return user.Writable && !user.app.SelfReplicating && (declared || !u.policy.ReplaceLostVolumes)
+		}
+		if !slices.ContainsFunc(u.users(), waits) {
+			u.replaceVolumeHost(i.Host, "")
+			u.deleteInstance(i)
+		}
 	}
 }

@@ -57,7 +57,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 		return
 	}
 	sv.Active, sv.Delay, sv.BackoffUntil, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
-	sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch = r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch
+	sv.serviceModes, sv.groupVolumeHosts = r.serviceModes, r.GroupVolumeHosts
 	sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind = r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind
 	sv.brokenNodes = r.BrokenNodes
 	sv.trial = r.Trial

@@ -2,7 +2,6 @@ package services
 
 import (
 	"encoding/json"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -11,8 +10,8 @@ import (
 	"muster/offers/extension/generation"
 )
 
-// A group volume outlives its services, and so does its loss. A deleted service leaves a record of the copies that may
-// still be missing. The record is deleted when a service has run on the copy.
+// A deleted service of 0.7.0 has left a record of the untracked copies that may still be missing. The record is deleted
+// when a service has run on the copy.
 
 const awaitedKeys = "awaited/" // followed by the host name and the volume's path
 
@@ -44,27 +43,6 @@ func (s *state) stopAwaitingCopy(c groupVolumeCopy) {
 	if s.awaitedCopies[c] {
 		delete(s.awaitedCopies, c)
 		s.write(c.key(), nil)
-	}
-}
-
-// keepAwaitedCopies is called before a service is deleted.
-func (sv *Service) keepAwaitedCopies() {
-	if len(sv.groupVolumeHosts) == 0 || sv.App == nil {
-		return
-	}
-	reachable, running := sv.reachableHosts(), map[string]bool{}
-	for _, i := range sv.Instances {
-		running[i.Host] = running[i.Host] || i.Running() && reachable[i.Host]
-	}
-	for _, dir := range slices.Sorted(maps.Keys(sv.groupVolumeHosts)) {
-		for _, host := range sv.groupVolumeHosts[dir] {
-			missing := !reachable[host] || sv.failedForGroupVolume() || sv.isReplacedHost(host)
-			if c := sv.groupVolumeOn(host, dir); missing && !running[host] &&
-				sv.expectsGroupVolume(sv.definitionBeforeStop(), dir, host) {
-				setKey(&sv.awaitedCopies, c, true)
-				sv.write(c.key(), c)
-			}
-		}
 	}
 }
 

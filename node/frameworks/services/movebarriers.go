@@ -112,7 +112,7 @@ func (mv *mover) failIfIncomplete(now time.Time, m *protection.Move) bool {
 	if i := sv.residentAt(m.Index); i == nil || i.Agent == m.Agent || slices.ContainsFunc(all, isUnplanned) {
 		return false
 	}
-	left := sv.untrackedCompanions()
+	var left []string
 	for _, v := range sv.companions(m.Index) {
 		if i := v.instance(); i.Agent != m.Agent && !i.Lost && !slices.Contains(all, v.sv.activeMove(v.index)) {
 			left = append(left, v.sv.id)

@@ -98,10 +98,9 @@ func (s *Scheduler) CurrentVolumes(service string, index *int) (VolumeSet, error
 // StartMove starts a move. If the same one is in progress, it returns that instead.
 func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (protection.Move, error) {
 	s.settle(now)
-	if err := s.trackForRequest(now, r); err != nil {
+	if err := s.checkGroupVolumesMove(r); err != nil {
 		return protection.Move{}, err
 	}
-	s.trackCompanions(now, r)
 	if requested, err := s.requestedVolumes(r); err != nil {
 		return protection.Move{}, err
 	} else if requested != nil {

@@ -18,6 +18,10 @@ func (sv *Service) obstacle() *placement.Obstacle {
 		return nil
 	}
 
+	if found := sv.volumeObstacle(a); found != nil && (sv.starts() > 0 || sv.deployment != nil) {
+		return found
+	}
+
 	tasks := instancesAtOnce(a)
 	if sv.needsNode() {
 		w := placement.Waiting{App: a, Images: sv.imageSupport(a), Tasks: tasks}

@@ -121,6 +121,13 @@ func (p placer) place(maxRefusals int) error {
 
 // fillSlots starts a task in each slot until no offer is suitable. It lists the slots only if necessary.
 func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
+	if p.hasCopiesOnSeveralNodes() {
+		rest, err := p.placeOnOwnCopies(r, slots())
+		if len(rest) == 0 {
+			return err
+		}
+		slots = func() []*slot { return rest }
+	}
 	if len(p.layers) > 0 && !r.App.IsResident() {
 		rest, err := p.placeOnLayers(r, slots())
 		if len(rest) == 0 {

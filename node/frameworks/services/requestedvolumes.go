@@ -4,54 +4,34 @@ import (
 	"cmp"
 	"path"
 	"slices"
-	"time"
 
 	"muster/node/frameworks/services/protection"
 )
 
 // This file finds the volumes that a request for a move, a restore or a recovery applies to.
 
-// trackForRequest tracks the group volumes that a request names.
-func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
-	var ids []string
-	switch sv := s.services[r.Service]; {
-	case sv == nil && s.volumeIndex.users[r.Service] != nil && r.Kind == protection.Relocation:
-		ids = []string{r.Service}
-	case sv == nil || sv.volume != nil || sv.App == nil || r.Kind != protection.Relocation:
-	case sv.App.IsGlobal() && len(sv.groupMounts()) > 0:
-		return errGlobal(sv, r.Kind)
-	default:
-		for _, m := range sv.groupMounts() {
-			id := GroupVolumeID(path.Dir(sv.id), m.Name)
-			if m.HoldsData() && s.services[id] == nil && (!sv.App.IsResident() || s.untrackedAgent(id) != "") {
-				ids = append(ids, id)
-			}
-		}
-	}
-	if len(ids) == 0 {
+// checkGroupVolumesMove returns an error if a request would move group volumes that cannot move.
+func (s *Scheduler) checkGroupVolumesMove(r MoveRequest) error {
+	if r.Kind != protection.Relocation {
 		return nil
 	}
-	if s.volumeIndex.jobsVersion == 0 {
-		return ErrLoadingJobs
+	sv := s.services[r.Service]
+	if sv == nil && s.volumeIndex.users[r.Service] != nil {
+		return invalid("/service", "%s is a directory of group volumes: name one of them", r.Service)
 	}
-	for _, id := range ids {
-		if !s.volumeIndex.users[id][0].Whole() {
-			return invalid("/service", "%s is a directory of group volumes: name one of them", id)
+	if sv == nil || sv.App == nil || len(sv.groupMounts()) == 0 {
+		return nil
+	}
+	if sv.App.IsGlobal() {
+		return errGlobal(sv, r.Kind)
+	}
+	for _, v := range sv.trackedVolumes() {
+		if sv.App.IsResident() && v.isSplit() { // the instance would leave its copy behind
+			return invalid("/service", "%s has data on several nodes: first delete all copies but one with "+
+				"`muster volume rm %s --node NODE`", v.id, GroupVolumePath(v.id))
 		}
-		s.trackVolume(id)
 	}
-	s.settle(now)
 	return nil
-}
-
-// trackCompanions tracks the volumes that may have to move for a request. A recovery cannot read those any more.
-func (s *Scheduler) trackCompanions(now time.Time, r MoveRequest) {
-	if sv := s.services[r.Service]; sv != nil && r.Kind != protection.Recovery {
-		for _, id := range sv.untrackedCompanions() {
-			s.trackVolume(id)
-		}
-		s.settle(now)
-	}
 }
 
 // requestedVolumes returns the volumes that a request names. A service stands for the persistent volumes of one
@@ -90,7 +70,7 @@ func (s *Scheduler) requestedVolumes(r MoveRequest) ([]volumeRef, error) {
 			return nil, invalid("/index", "%s has data on several nodes: choose one with --node or --index", sv.id)
 		}
 		for _, i := range all {
-			if i.Host == host || len(all) == 1 && (host == "" || v.volume.Shared) {
+			if i.Host == host || len(all) == 1 && (host == "" || v.bindsUsers()) {
 				refs = append(refs, volumeRef{v, i.Index})
 			}
 		}

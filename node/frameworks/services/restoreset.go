@@ -54,7 +54,7 @@ func (v volumeRef) withCommonWriter() (found []volumeRef) {
 	for _, u := range v.sv.writersAt(v.sv.id, own) {
 		for _, other := range v.sv.trackedAmong(u.group, u.writtenMounts()) {
 			for _, i := range other.sortedInstances() {
-				if i.Host == own.Host || other.volume.Shared && other.onlyCopy() == i {
+				if i.Host == own.Host || other.bindsUsers() && other.onlyCopy() == i {
 					found = append(found, volumeRef{other, i.Index})
 				}
 			}
@@ -64,7 +64,7 @@ func (v volumeRef) withCommonWriter() (found []volumeRef) {
 		}
 		for _, i := range u.service.sortedInstances() {
 			inUse := !i.Spare || u.wouldResumeOn(i, own.Host)
-			if u.service.residentAt(i.Index) == i && inUse && (u.Shared || i.Host == own.Host) {
+			if u.service.residentAt(i.Index) == i && inUse && (v.sv.bindsUsers() || i.Host == own.Host) {
 				found = append(found, volumeRef{u.service, i.Index})
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -78,6 +79,8 @@ type world struct {
 	members     []*registry.Agent        // the agents in the replicated state
 	infos       map[string]proto.Message // TaskInfo of each task and ExecutorInfo of each pod
 	out         strings.Builder
+
+	directories map[string][]protection.ShelvedCopy // the group volumes on each host
 }
 
 // defaultPolicy has the default settings.
@@ -203,6 +206,9 @@ func (w *world) do(line string) {
 		w.apply(c, slices.Contains(words, "force"), nil)
 	case "offer": // offer HOST[,HOST…] RESOURCES [ATTRIBUTE=VALUE…] [role=ROLE]
 		w.offer(words)
+		if w.s.recoverer.current == nil && w.listDirectories() { // a new group volume now has its node
+			w.offer(words)
+		}
 	case "is": // is TASK… STATE [healthy|unhealthy|failing|reconciled] [:: MESSAGE]
 		w.status(words[1:], rest)
 	case "check": // check TASK… EXIT_CODE|timeout: the result of a readiness command

@@ -93,8 +93,7 @@ type Service struct {
 	volume *trackedVolume          // nil unless this is a group volume; see trackedvolumes.go
 	mounts []definition.GroupMount // see groupMounts
 
-	groupVolumeHosts  map[string][]string // see groupvolumes.go
-	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil
+	groupVolumeHosts map[string][]string // see groupvolumes.go
 
 	lookups      []*TagLookup // those that are running
 	retryLookups bool         // a launch or pull has failed since the last lookups

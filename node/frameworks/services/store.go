@@ -52,8 +52,7 @@ type serviceRecord struct {
 	LeftBehind  []string `json:"leftBehind,omitempty"`
 	BrokenNodes []string `json:"brokenNodes,omitempty"`
 
-	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty"`
-	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty"`
+	GroupVolumeHosts map[string][]string `json:"groupVolumeHosts,omitempty"`
 }
 
 // instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have their own prefix.
@@ -82,7 +81,7 @@ func (sv *Service) store() {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
-	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
+	r.serviceModes, r.GroupVolumeHosts = sv.serviceModes, sv.groupVolumeHosts
 	r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind = sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind
 	r.BrokenNodes = sv.brokenNodes
 	r.Trial = sv.trial

@@ -56,8 +56,10 @@ func (rec *recoverer) writersOn(n *placement.Node, group, name string) (ids []st
 			continue
 		}
 
-		// A shared volume may have moved there since. A confined node could claim that in order to stop any service.
-		mayHaveMoved := mounts[at].Shared && (!n.Confined() || placement.Matcher(sv.Active.FollowingVolumes(true))(n))
+		// The volume may have moved there since. A confined node could claim that in order to stop any service.
+		v := rec.volumeIndex.tracked[GroupVolumeID(group, name)]
+		movable := mounts[at].Shared || (v != nil && v.bindsUsers())
+		mayHaveMoved := movable && (!n.Confined() || placement.Matcher(sv.Active.FollowingVolumes(true))(n))
 		if mayHaveMoved || slices.ContainsFunc(sv.sortedInstances(), func(i *Instance) bool { return i.Host == n.Host }) {
 			ids = append(ids, id)
 		}

@@ -18,10 +18,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// The scheduler tracks a group volume from its first move, once a user asks for standby copies or backups, or after a
-// recovery (copylists.go). A tracked volume is a Service that never has a task. Each of its instances is the live copy on
-// one node, so moves, standby copies, backups and the list of copies need no code of their own. Its copies have no
-// reservations: the worker creates, installs and deletes them (arrangements.go).
+// The scheduler tracks a group volume as soon as a definition mounts it. A tracked volume is a Service that never has a
+// task. Each of its instances is the live copy on one node, so moves, standby copies, backups and the list of copies need
+// no code of their own. Its copies have no reservations: the worker creates, installs and deletes them (arrangements.go).
 
 const trackedKeys = "volume" // followed by the volume's ID, which begins with a slash
 
@@ -47,6 +46,8 @@ type trackedVolume struct {
 	owner        catalog.Consumer        // the user whose backup settings and secrets apply
 	arrangements map[string]*arrangement // by instance ID
 	unused       bool                    // it has had no users since its node last confirmed it
+	loaded       bool                    // an earlier leader has tracked it
+	search       copySearch
 
 	listed map[string]protection.ShelvedCopy // the copies as their nodes have listed them, by instance ID
 }
@@ -55,7 +56,7 @@ func (s *Scheduler) loadTrackedVolume(value []byte) error {
 	var r volumeRecord
 	err := json.Unmarshal(value, &r)
 	if err == nil {
-		s.addTrackedVolume(r)
+		s.addTrackedVolume(r).volume.loaded = true
 	}
 	return err
 }
@@ -84,30 +85,11 @@ func (sv *Service) defineVolume() {
 	sv.App, sv.Active = a, a
 }
 
-// trackProtectedVolumes tracks the volumes whose users ask for protection.
-func (s *Scheduler) trackProtectedVolumes() {
-	if s.volumeIndex.jobsVersion == 0 || len(s.volumeIndex.users) == 0 {
-		return
-	}
+// trackNewVolumes gives each volume that has users a record.
+func (s *Scheduler) trackNewVolumes() {
 	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.users)) {
-		if s.volumeIndex.tracked[id] != nil || slices.ContainsFunc(s.volumeIndex.users[id], volumeUser.protects) {
-			s.trackVolume(id)
-		}
-	}
-}
-
-// trackVolume tracks a volume that has users. It also tracks their other shared volumes, because their label stops
-// placing them.
-func (s *state) trackVolume(id string) {
-	users := s.volumeIndex.users[id]
-	if s.volumeIndex.tracked[id] == nil {
-		s.addTrackedVolume(volumeRecord{Group: users[0].group, Name: users[0].Name}).store()
-	}
-	for _, u := range users {
-		for _, m := range u.mounts {
-			if other := GroupVolumeID(u.group, m.Name); u.Shared && m.Shared && m.Whole() && s.services[other] == nil {
-				s.trackVolume(other)
-			}
+		if u := s.volumeIndex.users[id][0]; u.Whole() && s.volumeIndex.tracked[id] == nil {
+			s.addTrackedVolume(volumeRecord{Group: u.group, Name: u.Name}).store()
 		}
 	}
 }
@@ -124,7 +106,9 @@ func (u updater) convergeVolume() {
 	search := u.backups.describeSearch(u.Service)
 	if u.volumeIndex.jobsVersion != 0 && search == "" {
 		u.updateUnrestoredCopies()
+		u.dropDispensableCopies()
 		u.adoptLiveCopies()
+		u.advanceCopySearch()
 	}
 	if u.App.Instances != max(len(u.Instances), 1) {
 		u.defineVolume()
@@ -139,8 +123,8 @@ func (u updater) convergeVolume() {
 	u.planArrangements()
 	if u.volume.unused && len(u.users())+len(u.Instances)+len(u.moves)+len(u.copies.byID) == 0 {
 		u.untrackVolume()
-	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(search, &u.recoverer))) {
-		u.wakeUsers()
+	} else {
+		u.publishHome(search)
 	}
 }
 
@@ -161,6 +145,9 @@ func (u updater) applyUsers() {
 	if next.Backup, v.unused = nil, v.unused || len(users) == 0; len(users) > 0 {
 		next = volumeRecord{Group: v.Group, Name: v.Name}
 		next.Pools, next.Constraints = placementOf(users[0].app)
+	}
+	if len(users) > 0 && len(u.Instances) == 0 {
+		v.unused = false // there is no copy left to confirm
 	}
 	for _, user := range slices.Backward(users) {
 		next.Shared = next.Shared || user.Shared

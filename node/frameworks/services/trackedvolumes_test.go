@@ -14,14 +14,11 @@ import (
 
 const anyResources = " cpus:4;mem:4096;disk:1000;ports:[31000-31010]"
 
-// groupWorld has /shop/web running on the node a with the group volume files, which is not tracked yet.
+// groupWorld has /shop/web running on the node a with the group volume files.
 type groupWorld struct{ moveWorld }
 
 func newGroupWorld(t *testing.T) groupWorld {
-	w := groupWorld{moveWorld{newWorld(t)}}
-	w.policy.GroupVolumes = &placement.GroupVolumes{}
-	w.policy.GroupVolumes.SetJobs(nil, true)
-	w.steps("nodes a b c", "lead")
+	w := newEmptyGroupWorld(t)
 	w.deploy("web", "files")
 	return w
 }
@@ -129,7 +126,7 @@ func TestMoveTakesTheOtherVolumesOfAllUsersAndSwitchesThemTogether(t *testing.T)
 }
 
 func TestMoveFailsIfANewUserTiesItToAnotherVolume(t *testing.T) {
-	for _, fields := range []string{"", `"standby":{},`} { // the other volume is untracked or tracked
+	for _, fields := range []string{"", `"standby":{},`} {
 		w := newGroupWorld(t)
 		w.must(w.startMove(nil))
 		w.steps(userOf("indexer", fields, "files", "index"))
@@ -151,16 +148,16 @@ func TestMoveDoesNotSwitchAwayFromAVolumeThatWasMountedDuringTheLastPass(t *test
 	w.wantPhases(protection.Failed)
 }
 
-func TestUserThatFollowsAMoveWithoutItsOtherVolumeIsReported(t *testing.T) {
+func TestUserOfVolumesOnDifferentNodesWaits(t *testing.T) {
 	w := newGroupWorld(t)
 	w.finishMove()
 	w.arrange(nil)
 	w.runOn("b")
 	w.deploy("indexer", "index")
-	w.steps(userOf("indexer", "", "files", "index"), "wait 5s")
-	w.runOn("b")
-	if got := w.s.GroupVolumeSwitches(w.now); len(got) != 1 || got["/shop/indexer"].Volume != "index" {
-		t.Errorf("got the switches %+v", got)
+	w.steps("wait 1m", userOf("indexer", "", "files", "index"))
+	w.expectLaunches("a b c")
+	if o := w.s.services["/shop/indexer"].obstacle(); o == nil || !strings.Contains(o.Remedy, "/shop/index --to b") {
+		t.Errorf("got the obstacle %v", o)
 	}
 }
 

@@ -32,8 +32,8 @@ func (sv *Service) reasonToReplace(i *Instance) reason {
 		return newValues
 	case i.Failing && i.Unreachable.IsZero():
 		return unhealthy
-	case i.Evacuation == driver.Drain, i.Evacuation == driver.Maintenance && !i.Resident(), i.MoveTo != "",
-		sv.leavesFailedDisk(i):
+	case i.Evacuation == driver.Drain, i.MoveTo != "", sv.leavesFailedDisk(i),
+		i.Evacuation == driver.Maintenance && !i.Resident() && sv.agentOfCopy(i) != i.Agent:
 		return leaving
 	}
 	return noReason
@@ -138,8 +138,8 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	_, ceiling := bounds(sv.Active)
 	room := ceiling
 	for _, i := range c.stopping {
-		if i.Spare && !i.Resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
-			room-- // an outdated instance without a slot counts toward the instance limit too
+		if i.Spare && !i.Resident() && (i.Config != sv.Active.VersionInfo.LastConfigChange || sv.Active.IsSingleWriter()) {
+			room-- // an outdated instance or a writer without a slot counts toward the instance limit too
 		}
 	}
 	substitutes := c.substitutesAllowed(sv)

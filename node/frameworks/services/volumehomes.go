@@ -3,6 +3,7 @@ package services
 import (
 	"fmt"
 	"path"
+	"slices"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
@@ -10,7 +11,7 @@ import (
 	"muster/node/frameworks/services/protection"
 )
 
-// This file keeps services and jobs on the nodes of their tracked group volumes.
+// This file keeps services and jobs on the nodes of their group volumes.
 
 func (sv *Service) wakeUsers() {
 	for _, u := range sv.users() {
@@ -21,12 +22,26 @@ func (sv *Service) wakeUsers() {
 	}
 }
 
+func (u updater) publishHome(search string) {
+	if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(search, &u.recoverer))) {
+		u.wakeUsers()
+	}
+}
+
 // home tells the schedulers where the volume's users may run. search is the result of describeSearch.
 func (sv *Service) home(search string, rec *recoverer) placement.VolumeHome {
 	v := sv.volume
-	h := placement.VolumeHome{ID: sv.id, Shared: v.Shared, PerNode: v.PerNode, Owner: v.owner}
-	if search != "" {
+	h := placement.VolumeHome{ID: sv.id, PerNode: v.PerNode, Owner: v.owner}
+	h.Unplaced = sv.isUnplaced()
+	switch {
+	case search != "":
 		h.Wait = "is new: " + search
+	case len(sv.Instances) == 0 && sv.volumeIndex.jobsVersion == 0:
+		h.Wait = "is new: the leader is loading the jobs"
+	case len(sv.Instances) == 0 && slices.ContainsFunc(sv.moves, isActive):
+		h.Wait = "is being restored"
+	case len(sv.Instances) > 0 && v.search.running():
+		h.Wait = searchesNodes
 	}
 	for _, i := range sv.sortedInstances() {
 		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
@@ -131,12 +146,15 @@ func (sv *Service) volumeExclusion(a *definition.App, resident bool) func(agent 
 	if len(tracked) == 0 {
 		return nil
 	}
-	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident}
-	homes := sv.homesOf(sv.id)
+	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident, Own: sv.ownCopies()}
+	homes, single := sv.homesOf(sv.id), a.IsSingleWriter()
 	return func(agent string) string {
 		n := sv.agents[agent]
 		if n == nil {
 			return ""
+		}
+		if single && slices.ContainsFunc(sv.placed.onAgent[agent], func(i *Instance) bool { return !i.Dormant }) {
+			return "its previous task may still be writing to the volume"
 		}
 		why := homes.Exclusion(user, n)
 		for _, v := range tracked {
@@ -148,8 +166,30 @@ func (sv *Service) volumeExclusion(a *definition.App, resident bool) func(agent 
 	}
 }
 
-// refuseForVolumes reports whether a task must not start on a node because of its group volumes, and records why.
+// refuseForVolumes reports whether a task must not start on a node because of its group volumes, and records why. It
+// places those that have no node yet.
 func (p placer) refuseForVolumes(a *definition.App, resident bool, n *placement.Node) bool {
 	exclude := p.volumeExclusion(a, resident)
-	return exclude != nil && p.refuse(p.now, n.Agent, n.Host, exclude(n.Agent))
+	if exclude == nil {
+		return false
+	}
+	why := exclude(n.Agent)
+	if why == "" {
+		why = p.placeVolumes(n.Agent)
+	}
+	if why == "" {
+		why = p.volumeExclusion(a, resident)(n.Agent) // its other users may have needed another node
+	}
+	return p.refuse(p.now, n.Agent, n.Host, why)
+}
+
+// volumeObstacle returns why a definition could not start where its group volumes are, or nil.
+func (sv *Service) volumeObstacle(a *definition.App) *placement.Obstacle {
+	return sv.homesOf(sv.id).Obstacle(a, path.Dir(sv.id))
+}
+
+// awaitsWriter reports whether an unreachable task must confirm its end. If its node returned, its successor would
+// otherwise start there while it is still writing.
+func (u updater) awaitsWriter(i *Instance) bool {
+	return !i.Spare && !i.Resident() && u.Active.IsSingleWriter() && u.agentOfCopy(i) == i.Agent
 }

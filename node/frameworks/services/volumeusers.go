@@ -40,7 +40,8 @@ type volumeUser struct {
 }
 
 func (u volumeUser) equal(other volumeUser) bool {
-	return u.app == other.app && u.GroupMount == other.GroupMount && slices.Equal(u.job.Running, other.job.Running)
+	return u.app == other.app && u.GroupMount == other.GroupMount && slices.Equal(u.job.Running, other.job.Running) &&
+		u.job.Proposed == other.job.Proposed
 }
 
 func (u volumeUser) consumer() catalog.Consumer {
@@ -99,8 +100,7 @@ func (s *Scheduler) indexVolumeUsers() {
 	if x.stale {
 		x.stale = false
 		s.rebuildVolumeUsers()
-		s.trackSharedVolumes()
-		s.trackProtectedVolumes()
+		s.trackNewVolumes()
 	}
 }
 
@@ -197,7 +197,7 @@ func (sv *Service) groupMounts() []definition.GroupMount {
 	return sv.mounts
 }
 
-// trackedVolumes returns those of a service's group volumes that are tracked.
+// trackedVolumes returns a service's group volumes. A mounted directory of volumes is not one.
 func (sv *Service) trackedVolumes() []*Service {
 	return sv.trackedAmong(path.Dir(sv.id), sv.groupMounts())
 }
@@ -219,7 +219,7 @@ func (u volumeUser) tasksOn(agent string) []*Instance {
 	return slices.DeleteFunc(slices.Clone(u.service.placed.onAgent[agent]), func(i *Instance) bool { return i.Dormant })
 }
 
-// mayRunOn reports whether a user may mount a copy. Without the scope shared, those of other nodes have their own data.
+// mayRunOn reports whether a user may mount one of several copies.
 func (u volumeUser) mayRunOn(i *Instance, nodes map[string]member) bool {
 	m, known := nodes[i.Agent]
 	return u.Shared || !known || placement.Matcher(u.app)(m.Node)
@@ -228,7 +228,7 @@ func (u volumeUser) mayRunOn(i *Instance, nodes map[string]member) bool {
 // usersAt returns the users of one of a tracked volume's copies. i may be nil.
 func (sv *Service) usersAt(i *Instance) []volumeUser {
 	return slices.DeleteFunc(slices.Clone(sv.users()), func(u volumeUser) bool {
-		return i != nil && !u.mayRunOn(i, sv.agentTable.byID) && len(u.tasksOn(i.Agent)) == 0
+		return i != nil && sv.onlyCopy() == nil && !u.mayRunOn(i, sv.agentTable.byID) && len(u.tasksOn(i.Agent)) == 0
 	})
 }
 

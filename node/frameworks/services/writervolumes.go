@@ -15,8 +15,9 @@ import (
 // ErrLoadingJobs means that a new leader does not know yet which jobs use group volumes.
 var ErrLoadingJobs error = &StateError{"the leader is loading the jobs: try again"}
 
-// IndexWriters brings the writers of all volumes up to date, or returns ErrLoadingJobs.
+// IndexWriters brings the writers and the live copies of all volumes up to date, or returns ErrLoadingJobs.
 func (s *Scheduler) IndexWriters(now time.Time) error {
+	s.pollTrackedVolumes()
 	s.Tick(now)
 	if s.volumeIndex.jobsVersion == 0 {
 		return ErrLoadingJobs
@@ -25,7 +26,7 @@ func (s *Scheduler) IndexWriters(now time.Time) error {
 }
 
 // WriterVolumeIDs returns the IDs of the volumes that a service or a group volume stands for, and of all that their
-// definitions connect with them. It returns nil if there are fewer than two. They need not be tracked, or exist.
+// definitions connect with them. It returns nil if there are fewer than two. They need not exist yet.
 func (s *Scheduler) WriterVolumeIDs(id string) []string {
 	ids := []string{id}
 	for n := 0; n < len(ids); n++ {
@@ -78,21 +79,6 @@ func (s *Scheduler) CanReference(part, first VolumeSet) bool {
 	return backups.CanReference(backupOf(part), backupOf(first))
 }
 
-// TrackVolumes tracks the group volumes in a result of WriterVolumeIDs, and finds their current live copies.
-func (s *Scheduler) TrackVolumes(now time.Time, ids []string) error {
-	for _, id := range ids {
-		if s.services[id] == nil {
-			if s.volumeIndex.jobsVersion == 0 {
-				return ErrLoadingJobs
-			}
-			s.trackVolume(id)
-		}
-		s.changed[id] = true
-	}
-	s.Tick(now)
-	return nil
-}
-
 // IndexOnHost returns the index with which a request selects the data of a service or a tracked volume on a host.
 func (s *Scheduler) IndexOnHost(id, host string) (*int, error) {
 	if sv := s.services[id]; sv != nil && sv.App != nil {
@@ -130,7 +116,7 @@ func (s *Scheduler) writerVolumes(id string, index *int) ([]volumeRef, error) {
 }
 
 // RestoreTargets returns the volumes that an archive may replace, beginning with the named ones. It includes those that
-// do not exist yet, as in a new cluster. TrackVolumes must precede it.
+// do not exist yet, as in a new cluster.
 func (s *Scheduler) RestoreTargets(id string, index *int) (targets []RestorePart, _ error) {
 	ids := s.WriterVolumeIDs(id)
 	if len(ids) > 0 && len(s.services[ids[0]].Instances) == 0 {
@@ -161,9 +147,8 @@ func (s *Scheduler) RestoreTargets(id string, index *int) (targets []RestorePart
 
 // BackupSources describes the volumes that a manual backup should hold.
 type BackupSources struct {
-	Volumes   []VolumeSet // in any state, beginning with the named ones
-	Untracked []string    // the IDs of further group volumes
-	Pending   bool        // a node is about to confirm one of Volumes
+	Volumes []VolumeSet // in any state, beginning with the named ones
+	Pending bool        // a node is about to confirm one of Volumes
 }
 
 // BackupSources returns the volumes with data that have a writer in common with those of a request.
@@ -190,7 +175,6 @@ func (s *Scheduler) BackupSources(id string, index *int) (found BackupSources, _
 			found.Pending = found.Pending || a == nil || a.problem == ""
 		}
 	}
-	found.Untracked = slices.DeleteFunc(s.WriterVolumeIDs(id), func(id string) bool { return s.services[id] != nil })
 	return found, nil
 }
 

@@ -38,7 +38,11 @@ func (w *world) startListings() {
 func (n *node) listCopies() (listed []protection.ShelvedCopy) {
 	for _, key := range slices.Sorted(maps.Keys(n.groups.installed)) {
 		c := n.groups.installed[key]
-		if c == nil || c.id == "" {
+		if c == nil {
+			continue
+		}
+		if c.id == "" {
+			listed = append(listed, protection.ShelvedCopy{ID: key + "#", Generation: c.generation, Installed: true})
 			continue
 		}
 		inUse := n.usesGroupVolume(key)

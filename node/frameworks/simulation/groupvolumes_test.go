@@ -17,7 +17,7 @@ import (
 )
 
 // This file imitates the group volumes of the nodes, and the worker's requests for them. Its oracle follows the
-// acknowledged writes of a Compose project, whose volumes all have the scope shared.
+// acknowledged writes of services and jobs that share volumes.
 
 // groupCopy is a directory of a group volume.
 type groupCopy struct {
@@ -321,7 +321,9 @@ func (w *world) recoverProject(st step) {
 func (w *world) pendingProject() string {
 	installed := map[string]bool{}
 	for _, v := range w.scheduler().Volumes(nil) {
-		if v.GroupVolume == "" || v.Index < 0 {
+		// A snapshot from before a volume's first use cannot tell which of two used copies is current.
+		isReported := func(s services.SplitVolume) bool { return s.Volume == v.GroupVolume && w.oracle.restored }
+		if v.GroupVolume == "" || v.Index < 0 || slices.ContainsFunc(w.scheduler().SplitVolumes(), isReported) {
 			continue
 		}
 		n, c := w.groupCopyAt(v.Reservation)
@@ -394,20 +396,29 @@ func projectUnit(names ...string) (labels, volumes string) {
 		strings.Join(scopes, ",")), strings.Join(mounts, ",")
 }
 
-// generateProject returns a history in which two services and a job share volumes.
+// generateProject returns a history in which two services and a job share volumes. In a third of the histories they
+// are not from Compose, and have no constraints.
 func generateProject(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 5)), services: []string{"/shop/db", "/shop/web"}}
-	const pin = `"constraints":[["hostname","IS","n1"]]`
+	pin := `"constraints":[["hostname","IS","n1"]]`
+	jobPin := `{"attribute":"hostname","operator":"IS","value":"n1"}`
+	isPlain := seed%3 == 0
+	if isPlain {
+		pin, jobPin = `"constraints":[]`, ""
+	}
 	standby := pick(g, `,"standby":{"intervalSeconds":5}`, `,"standby":{"intervalSeconds":5}`, ``)
 	define := func(op, format string, names ...string) {
 		labels, volumes := projectUnit(names...)
+		if isPlain {
+			labels = `"labels":{}`
+		}
 		g.steps = append(g.steps, step{op: op, body: fmt.Sprintf(format, labels, volumes)})
 	}
 	define("run", `{"id":"/shop/db","cmd":"serve",%s,`+pin+standby+
 		`,"container":{"volumes":[{"containerPath":"data","persistent":{"size":16}},%s]}}`, "uploads", "my_init")
 	define("run", `{"id":"/shop/web","cmd":"serve","instances":2,%s,`+pin+`,"container":{"volumes":[%s]}}`, "uploads")
 	define("job", `{"id":"shop.report",%s,"run":{"cmd":"work","cpus":0.1,"mem":32,"env":{"DOES":"succeed:5s"},"placement":`+
-		`{"constraints":[{"attribute":"hostname","operator":"IS","value":"n1"}]}`+standby+`,"volumes":[%s]}}`,
+		`{"constraints":[`+jobPin+`]}`+standby+`,"volumes":[%s]}}`,
 		"my_init", "reports")
 	g.expand("wait 15s; snapshot")
 	total := 0

@@ -81,14 +81,14 @@ func (w *world) recordDefinitions() {
 // observeServices checks the invariants after the services scheduler has stored a batch.
 func (w *world) observeServices(b *batch) {
 	w.finishBackupSearches()
+	w.startArrangements(b)
+	w.startListings()
 	if w.observeMoves(); w.oracle != nil {
 		w.recordLaunches(b, "MARATHON_APP_ID", func(a *attempt) {
 			w.forkIfHidden(a)
 			w.checkProvenVolumes(a)
 		})
 		w.startDueBackups()
-		w.startArrangements(b)
-		w.startListings()
 		w.checkSplits()
 		w.observeStandbys()
 		return
@@ -166,7 +166,7 @@ func floor(a *definition.App) int {
 		return 0
 	}
 	n := int(math.Ceil(float64(a.Instances)*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
-	if a.IsResident() { // an instance with volumes cannot start before its predecessor has stopped
+	if a.IsResident() || a.IsSingleWriter() { // an instance with volumes cannot start before its predecessor has stopped
 		n = min(n, a.Instances-1)
 	}
 	return n
@@ -193,6 +193,9 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool, respond
 	}
 	if len(victim.mounts) > 0 && (victim.process.node.leaving() || w.scaledAway(victim)) {
 		return // the instance cannot move, and a scale-down must remove the highest index regardless of readiness
+	}
+	if len(w.scheduler().App(victim.owner).GroupMounts()) > 0 && victim.process.node.leaving() {
+		return // nor can the user of a group volume
 	}
 	if a := w.scheduler().App(victim.owner); a != nil && a.IsResident() && len(victim.mounts) == 0 &&
 		must(strconv.Atoi(victim.index())) >= a.Instances {

@@ -49,7 +49,7 @@ const (
 
 // ShelvedCopy is a copy of a group volume that no task can mount, unless it is Installed.
 type ShelvedCopy struct {
-	ID         string    `json:"id"`
+	ID         string    `json:"id"` // ends with "#" for a directory with data that has not been adopted
 	Generation uint64    `json:"generation,omitempty"`
 	Time       time.Time `json:"time,omitzero"` // of its last pass; zero if it has had none, or if a task has used it
 	Lineage    string    `json:"lineage,omitempty"`

@@ -24,6 +24,11 @@ func IsShared(labels map[string]string, dir string) bool {
 	return slices.Contains(strings.Split(labels[Volumes], ","), dir+"=shared")
 }
 
+// IsPerNode is like IsShared for the scope node.
+func IsPerNode(labels map[string]string, dir string) bool {
+	return slices.Contains(strings.Split(labels[Volumes], ","), dir+"=node")
+}
+
 // MovablePin returns the node that the command has chosen, or "" if there is none or if host paths require it.
 func MovablePin(labels map[string]string) string {
 	if labels[HostPaths] != "" {

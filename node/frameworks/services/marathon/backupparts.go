@@ -39,12 +39,6 @@ func (a *API) withWriters(r *http.Request, f func(*services.Scheduler, time.Time
 	}
 }
 
-// trackVolumes tracks those of some volumes that the caller may use.
-func (a *API) trackVolumes(r *http.Request, s *services.Scheduler, now time.Time, ids []string) error {
-	forbidden := func(id string) bool { return a.mayUseVolumes(r, s, "change", id) != nil }
-	return s.TrackVolumes(now, slices.DeleteFunc(slices.Clone(ids), forbidden))
-}
-
 // selectIndex applies the field host of a request.
 func selectIndex(s *services.Scheduler, id string, index *int, host string) (*int, error) {
 	if host == "" {
@@ -67,8 +61,8 @@ func (a *API) awaitBackupSources(r *http.Request, body BackupRequest) (services.
 	deadline := time.Now().Add(confirmationTimeout)
 	for {
 		var sources services.BackupSources
-		if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
-			sources, err = a.readBackupSources(r, s, now, body)
+		if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) (err error) {
+			sources, err = a.readBackupSources(r, s, body)
 			return err
 		}); err != nil {
 			return services.BackupSources{}, err // the function may still be writing
@@ -85,7 +79,7 @@ func (a *API) awaitBackupSources(r *http.Request, body BackupRequest) (services.
 }
 
 func (a *API) readBackupSources(
-	r *http.Request, s *services.Scheduler, now time.Time, body BackupRequest,
+	r *http.Request, s *services.Scheduler, body BackupRequest,
 ) (none services.BackupSources, _ error) {
 	id := s.VolumeID(definition.Path(body.Service, "/"))
 	if err := a.mayUseVolumes(r, s, "back up", id); err != nil {
@@ -93,11 +87,6 @@ func (a *API) readBackupSources(
 	}
 	if err := a.confineBackup(r, s.App(id), body.To, body.Secret); err != nil {
 		return none, err
-	}
-	if ids := s.WriterVolumeIDs(id); ids != nil && !body.singleVolume() {
-		if err := a.trackVolumes(r, s, now, ids); err != nil {
-			return none, err
-		}
 	}
 	index, err := selectIndex(s, id, body.Index, body.Host)
 	if err != nil {
@@ -150,9 +139,6 @@ func (a *API) planBackup(
 			continue
 		}
 		plan.parts = append(plan.parts, part)
-	}
-	for _, id := range sources.Untracked {
-		plan.omitted = append(plan.omitted, s.PlainNames(id)+" (it has no backup or standby field)")
 	}
 
 	plan.setOwners(s)

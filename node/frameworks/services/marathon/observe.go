@@ -28,10 +28,8 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			seen.Colocations = append(seen.Colocations, problems.Colocation(c))
 		}
 		seen.GroupVolumes = s.TrackedVolumeNames()
-		for id, last := range s.GroupVolumeSwitches(now) {
-			seen.GroupVolumeSwitches = append(seen.GroupVolumeSwitches, problems.GroupVolumeSwitch{
-				Service: id, Volume: last.Volume, From: last.From, To: last.To, Time: last.Time,
-			})
+		for _, v := range s.SplitVolumes() {
+			seen.SplitVolumes = append(seen.SplitVolumes, problems.SplitVolume(v))
 		}
 		return nil
 	}); err != nil {
@@ -39,7 +37,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	}
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
 	into.Standbys, into.UnreadyCopies, into.DivergedCopies = seen.Standbys, seen.UnreadyCopies, seen.DivergedCopies
-	into.GroupVolumeSwitches, into.GroupVolumes = seen.GroupVolumeSwitches, seen.GroupVolumes
+	into.SplitVolumes, into.GroupVolumes = seen.SplitVolumes, seen.GroupVolumes
 	into.LostVolumes, into.RepairedCopies = seen.LostVolumes, seen.RepairedCopies
 	into.Services = observed.Services(machines, a.lacksIngress())
 	into.Colocations = seen.Colocations

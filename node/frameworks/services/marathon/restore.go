@@ -20,15 +20,10 @@ func (a *API) startRestore(
 ) error {
 	var set restoreSet
 	var setErr error // does not apply to an archive that has all volumes
-	if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
+	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		request.Service = s.VolumeID(request.Service)
 		if err := a.mayUseVolumes(r, s, protection.Restore, request.Service); err != nil {
 			return err
-		}
-		if ids := s.WriterVolumeIDs(request.Service); ids != nil && s.App(ids[0]) == nil {
-			if err := a.trackVolumes(r, s, now, ids); err != nil {
-				return err
-			}
 		}
 		if request.Index, err = selectIndex(s, request.Service, request.Index, body.Host); err != nil {
 			return err

@@ -135,7 +135,7 @@ func (a *API) restoreParts(
 	var warnings []string
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, protection.Restore, id) }
-		unused, err := a.matchParts(s, now, &request, from)
+		unused, err := a.matchParts(s, &request, from)
 		if err != nil {
 			return err
 		}
@@ -160,16 +160,12 @@ func (a *API) restoreParts(
 
 // matchParts sets the parts of a request. It returns those of the archive that no volume gets.
 func (a *API) matchParts(
-	s *services.Scheduler, now time.Time, request *services.MoveRequest, from *inspectedArchive,
+	s *services.Scheduler, request *services.MoveRequest, from *inspectedArchive,
 ) (unused []archive.Part, _ error) {
-	ids := s.WriterVolumeIDs(request.Service)
-	for _, id := range ids {
+	for _, id := range s.WriterVolumeIDs(request.Service) {
 		if err := request.Authorize(id); err != nil {
 			return nil, err
 		}
-	}
-	if err := s.TrackVolumes(now, ids); err != nil {
-		return nil, err
 	}
 	volumes, err := s.RestoreTargets(request.Service, request.Index)
 	if err != nil {

@@ -34,8 +34,7 @@ type VolumeSet struct {
 	Time     time.Time `json:"time,omitzero"`
 	Lineage  string    `json:"lineage,omitempty"`
 
-	// These are set for a copy of a group volume, whose ServiceID has the form /GROUP/@NAME. An untracked one has no
-	// InstanceID.
+	// These are set for a copy of a group volume, whose ServiceID has the form /GROUP/@NAME.
 	GroupVolume string   `json:"groupVolume,omitempty"` // such as /shop/uploads
 	Shared      bool     `json:"shared,omitempty"`      // it has the Compose scope shared
 	Global      bool     `json:"global,omitempty"`      // a global service uses it, so each node has its own data
@@ -90,8 +89,9 @@ type VolumeList struct {
 	CompleteDeletions bool `json:"completeDeletions,omitempty"`
 }
 
-// listVolumes serves GET /v2/volumes[?service=ID][&related=true][&groupVolumes=true][&untracked=true]. It lists the
-// copies of group volumes only on request, because a client could take their IDs for those of services.
+// listVolumes serves GET /v2/volumes[?service=ID][&related=true][&groupVolumes=true]. It lists the copies of group
+// volumes only on request, because a client could take their IDs for those of services. The CLI of 0.7.0 also requests
+// them with untracked=true.
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	machines := a.currentMachines(r)
 	if err := a.learnCopies(r.Context(), machines); err != nil {
@@ -102,9 +102,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	var awaited []string
 	obstacles, readiness := map[string]string{}, map[string]services.Readiness{}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		if all, selects = s.Volumes(machines), a.selection(r, s, false); flag(r, "untracked", false) {
-			all = append(all, s.UntrackedVolumes()...)
-		}
+		all, selects = s.Volumes(machines), a.selection(r, s, false)
 		awaited = s.AwaitedHosts()
 		for _, st := range s.Standbys() {
 			obstacles[st.Instance] = st.Obstacle

@@ -1036,6 +1036,8 @@ virtual IPs:
 ingress certificate: "CN=shop.example.org, sha256:9ab307813839d0a254db8632e9aaefe2f2175ecce35444616e2abaae23814736"
 
 volumes:
+  /blog/compose/shared: {host: voter1, state: in use}
+  /shop/uploads: {host: voter1, state: in use}
   blog_db.instance-84b1def3-ed5d-4eee-acbc-c46b21b540eb:
     agentId: "77c66570-57e9-4f81-83b5-a57c1a9523cb-S0"
     host: voter1

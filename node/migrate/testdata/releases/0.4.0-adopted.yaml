@@ -1196,6 +1196,8 @@ virtual IPs:
 ingress certificate: "CN=shop.example.org, sha256:290df115d0a40e62086dc7f9d18809bd248bb6a52865ea4d66c0618e59e5e1c5"
 
 volumes:
+  /blog/compose/shared: {host: voter1, state: in use}
+  /shop/uploads: {host: voter1, state: in use}
   blog_db.instance-07741e8e-6027-453e-9266-93db873cafc6:
     agentId: ee65d65b-732c-4dac-bd46-93b0cd2f0ffb-S0
     host: voter1

@@ -1230,6 +1230,8 @@ virtual IPs:
 ingress certificate: "CN=shop.example.org, sha256:d05e94724d7259ee60233532b143d8338110c7755c211c2a0f0e963bbc40847e"
 
 volumes:
+  /blog/compose/shared: {host: voter1, state: in use}
+  /shop/uploads: {host: voter1, state: in use}
   blog_db.instance-23f03b1e-0853-48b4-b8dd-92b64e5f1cb2:
     agentId: "00881e09-0fe2-49c0-96a7-6d245726615d-S0"
     host: voter1

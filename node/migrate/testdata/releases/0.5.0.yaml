@@ -1196,6 +1196,8 @@ virtual IPs:
 ingress certificate: "CN=shop.example.org, sha256:73dba2dac53ebc463c2978bd2ad8831c0fae2fefc9bae31066aed7470dbcb7df"
 
 volumes:
+  /blog/compose/shared: {host: voter1, state: in use}
+  /shop/uploads: {host: voter1, state: in use}
   blog_db.instance-bfc512e8-73a4-4a7b-bedf-5cbd77bd5667:
     agentId: "345dc83d-7b1c-4c69-9a5b-f7ae85211a55-S0"
     host: voter1

@@ -1259,6 +1259,8 @@ virtual IPs:
 ingress certificate: "CN=shop.example.org, sha256:d4fd92a9c9c9b08de52a1a67a1447faa13a7a9b98aebbcee0278ddaca3bb8127"
 
 volumes:
+  /blog/compose/shared: {host: voter1, state: in use}
+  /shop/uploads: {host: voter1, state: in use}
   blog_db.instance-88e87159-356e-481d-abb8-dbdcfa1c30f6:
     agentId: f7bf7166-d09b-438b-b050-f5057c4c4a18-S0
     host: voter1

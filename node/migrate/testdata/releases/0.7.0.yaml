@@ -1185,6 +1185,8 @@ virtual IPs:
 ingress certificate: "CN=shop.example.org, sha256:d7951c3fd68496bea33b1571828f34a0af22fb5afa1144d2c81ef916d54df775"
 
 volumes:
+  /blog/compose/shared: {host: voter1, state: in use}
+  /shop/uploads: {host: voter1, state: in use}
   blog_db.instance-07fb1b38-403f-4ec1-b23c-e286a36403d8:
     agentId: "057e4199-0587-4916-b80b-5d8522a2caea-S0"
     host: voter1
