@@ -29,7 +29,7 @@ var fakeRoutes = map[string]string{
 	"/muster/v1/csi":     `{"volumes": [{"name": "disk", "plugin": "nfs"}]}`,
 	"/muster/v1/members": `[{"peer": "P1", "name": "n1", "agent_id": "S1"}]`,
 	"/muster/v1/nodes":   `{"nodes": [{"peer": "P1", "name": "n1", "hostname": "h1", "agent_id": "S1", "self": true}]}`,
-	"/muster/v1/users":   `[{"name": "ann"}, {"name": "bob", "role": "deployer", "group": "/mall"}]`,
+	"/muster/v1/users":   `[{"name": "ann"}]`,
 	"/muster/v1/groups":  `[]`,
 	"/muster/v1/sso":     `[]`,
 	"/v2/pods":           `[]`,
@@ -90,9 +90,6 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.URL.Path == "/v2/apps" && r.URL.Query().Get("id") == "/shop/" {
 		response = `{"apps": [` + fakeComposeApp + `]}`
-	}
-	if r.URL.Path == "/v2/apps" && r.URL.Query().Get("id") == "/mall/" {
-		response = `{"apps": [{"id": "/mall/db"}]}`
 	}
 	if r.URL.Path == "/v2/apps" && r.Method == http.MethodPut {
 		response = `{"changes": [{"id": "/store/mail", "before": {}}]}`

@@ -33,7 +33,10 @@ type Isolation struct {
 }
 
 // IsolationOf returns the isolation of the service, job or framework with the given path.
-func (d Directory) IsolationOf(member string) (i Isolation) {
+func (d Directory) IsolationOf(member string) Isolation { return d.IsolationSince(member, "") }
+
+// IsolationSince is like IsolationOf for a member that has belonged to a team, which may have no deployer any more.
+func (d Directory) IsolationSince(member, team string) (i Isolation) {
 	i.settings, _ = d.Settings.Find(member)
 	byDefault := true
 	for group := range ancestors(member) {
@@ -43,11 +46,21 @@ func (d Directory) IsolationOf(member string) (i Isolation) {
 			i.Group, i.Explicit = group, group
 		case s.Isolated != nil:
 			byDefault = false
-		case hasDeployer && byDefault:
+		case (hasDeployer || group == team) && byDefault:
 			i.Group = group
 		}
 	}
 	return i
+}
+
+// TeamOf returns the innermost group that contains a path and has a deployer, or "".
+func (d Directory) TeamOf(member string) (team string) {
+	for group := range ancestors(member) {
+		if _, hasDeployer := slices.BinarySearch(d.Teams, group); hasDeployer {
+			team = group
+		}
+	}
+	return team
 }
 
 // IsIsolatedByDefault reports whether a group is isolated only because it has a deployer.

@@ -2,7 +2,6 @@ package user
 
 import (
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -24,15 +23,15 @@ type serviceClients struct {
 	AllowAll  bool
 }
 
-// approveIsolation reports the services whose clients change if a user gets a grant, because a group gets its first
-// deployer or loses its last one. It asks for confirmation at a terminal. An empty grant stands for a removal.
-func approveIsolation(c *cobra.Command, nodes *client.Client, user string, grant acl.Grant) error {
-	effects, err := describeIsolation(c, nodes, user, grant)
-	if err != nil && (cli.IsDryRun(c) || (grant.Role == acl.Deployer && grant.Group != "")) {
-		return fmt.Errorf("check which services the change isolates: %w", err)
+// approveIsolation reports the services that lose clients if a user gets a grant, because a group gets its first
+// deployer. It asks for confirmation at a terminal.
+func approveIsolation(c *cobra.Command, nodes *client.Client, grant acl.Grant) error {
+	if grant.Role != acl.Deployer || grant.Group == "" {
+		return cli.ApproveEffects(c)
 	}
-	if err != nil { // this must not keep an admin from revoking a user's access
-		output.Notef(c, "Failed to check whether a group loses its last deployer, and thus its isolation: %v", err)
+	effects, err := describeIsolation(c, nodes, grant.Group)
+	if err != nil {
+		return fmt.Errorf("check which services the change isolates: %w", err)
 	}
 	if !cli.IsDryRun(c) && (cli.IsConfirmed(c) || !cli.CanAskForApproval(c)) {
 		for _, effect := range effects {
@@ -42,19 +41,10 @@ func approveIsolation(c *cobra.Command, nodes *client.Client, user string, grant
 	return cli.ApproveEffects(c, effects...)
 }
 
-func describeIsolation(c *cobra.Command, nodes *client.Client, user string, grant acl.Grant) ([]string, error) {
-	before, err := listGrants(c, nodes)
-	if err != nil {
+func describeIsolation(c *cobra.Command, nodes *client.Client, group string) ([]string, error) {
+	grants, err := listGrants(c, nodes)
+	if err != nil || slices.Contains(tenant.NewDirectory(nil, grants).Teams, group) {
 		return nil, err
-	}
-	after := maps.Clone(before)
-	after[user] = grant
-	oldTeams, newTeams := tenant.NewDirectory(nil, before).Teams, tenant.NewDirectory(nil, after).Teams
-	changed := slices.DeleteFunc(slices.Concat(oldTeams, newTeams), func(group string) bool {
-		return slices.Contains(oldTeams, group) && slices.Contains(newTeams, group)
-	})
-	if len(changed) == 0 {
-		return nil, nil
 	}
 
 	var groups []tenant.Settings
@@ -65,11 +55,11 @@ func describeIsolation(c *cobra.Command, nodes *client.Client, user string, gran
 	for _, g := range groups {
 		settings[g.ID] = g
 	}
-	services, err := listServiceClients(c, nodes, changed)
+	services, err := listServiceClients(c, nodes, group)
 	if err != nil {
 		return nil, err
 	}
-	return compareIsolation(tenant.NewDirectory(settings, before), tenant.NewDirectory(settings, after), services), nil
+	return describeNewTeam(tenant.NewDirectory(settings, grants), group, services), nil
 }
 
 // listGrants returns the grants of the users and of the single sign-on rules.
@@ -89,55 +79,37 @@ func listGrants(c *cobra.Command, nodes *client.Client) (acl.Grants, error) {
 	}
 	for _, p := range providers {
 		for name, rule := range p.Rules {
-			grants[ruleKey(p.Name, name)] = rule.Grant
+			grants[p.Name+" "+name] = rule.Grant
 		}
 	}
 	return grants, nil
 }
 
-// ruleKey identifies a single sign-on rule among the names of users.
-func ruleKey(provider, rule string) string { return provider + " " + rule }
-
-// listServiceClients returns at least the services in the groups. It can repeat some.
-func listServiceClients(c *cobra.Command, nodes *client.Client, groups []string) (all []serviceClients, _ error) {
-	if err := nodes.GetJSON(c.Context(), "/v2/pods", &all); err != nil {
+// listServiceClients returns at least the services in a group.
+func listServiceClients(c *cobra.Command, nodes *client.Client, group string) (pods []serviceClients, _ error) {
+	if err := nodes.GetJSON(c.Context(), "/v2/pods", &pods); err != nil {
 		return nil, err
 	}
-	for _, group := range groups {
-		var list struct{ Apps []serviceClients }
-		if err := nodes.GetJSON(c.Context(), "/v2/apps?id="+url.QueryEscape(group+"/"), &list); err != nil {
-			return nil, err
-		}
-		all = append(all, list.Apps...)
-	}
-	return all, nil
+	var list struct{ Apps []serviceClients }
+	err := nodes.GetJSON(c.Context(), "/v2/apps?id="+url.QueryEscape(group+"/"), &list)
+	return append(pods, list.Apps...), err
 }
 
-// compareIsolation returns one effect for each group that gains or loses its default isolation, and has services that
-// this affects.
-func compareIsolation(before, after tenant.Directory, services []serviceClients) (effects []string) {
-	closed, opened := map[string][]string{}, map[string][]string{} // service IDs by group
+// describeNewTeam returns the effect of a group's first deployer, or none if that closes no service.
+func describeNewTeam(tenants tenant.Directory, group string, services []serviceClients) (effects []string) {
+	var closed []string
 	for _, s := range services {
-		old, next := before.IsolationOf(s.ID), after.IsolationOf(s.ID)
-		switch {
-		case len(s.AllowFrom) > 0 || s.AllowAll:
-		case len(next.Group) > len(old.Group):
-			closed[next.Group] = append(closed[next.Group], s.ID)
-		case len(next.Group) < len(old.Group):
-			opened[old.Group] = append(opened[old.Group], s.ID)
+		old, next := tenants.IsolationOf(s.ID), tenants.IsolationSince(s.ID, group)
+		if len(s.AllowFrom) == 0 && !s.AllowAll && next.Group != old.Group {
+			closed = append(closed, s.ID)
 		}
 	}
-
-	for _, group := range slices.Sorted(maps.Keys(closed)) {
-		effects = append(effects, fmt.Sprintf("isolate %s, and cut off the clients outside of it from %s "+
-			"(to keep them, set allowFrom or allowAll, or run `muster group set %[1]s --isolated=false`)",
-			group, nameServices(closed[group])))
+	if len(closed) == 0 {
+		return nil
 	}
-	for _, group := range slices.Sorted(maps.Keys(opened)) {
-		effects = append(effects, fmt.Sprintf("open %s to clients outside of %s, which loses its last deployer "+
-			"(to keep them out, run `muster group set %[2]s --isolated`)", nameServices(opened[group]), group))
-	}
-	return effects
+	return []string{fmt.Sprintf("isolate %s, and cut off the clients outside of it from %s "+
+		"(to keep them, set allowFrom or allowAll, or run `muster group set %[1]s --isolated=false`)",
+		group, nameServices(closed))}
 }
 
 func nameServices(ids []string) string {

@@ -159,7 +159,7 @@ func ruleSetCommand() *cobra.Command {
 				}
 				r.Claims[name] = value
 			}
-			if err := approveIsolation(c, nodes, ruleKey(args[0], args[1]), r.Grant); err != nil {
+			if err := approveIsolation(c, nodes, r.Grant); err != nil {
 				return err
 			}
 			var saved sso.SavedRule

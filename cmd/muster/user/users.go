@@ -54,7 +54,7 @@ func addCommand() *cobra.Command {
 				return errEmptyGroup
 			}
 			r.Name, r.Group = args[0], canonicalGroup(r.Group)
-			if err := approveIsolation(c, nodes, r.Name, r.Grant); err != nil {
+			if err := approveIsolation(c, nodes, r.Grant); err != nil {
 				return err
 			}
 			var issued users.IssuedToken
@@ -142,7 +142,7 @@ func setCommand() *cobra.Command {
 			if want.Role == acl.Admin && want.Group == "" {
 				g.Group = ""
 			}
-			if err := approveIsolation(c, nodes, u.Name, g); err != nil {
+			if err := approveIsolation(c, nodes, g); err != nil {
 				return err
 			}
 			var result struct {
@@ -179,9 +179,6 @@ func removeCommand() *cobra.Command {
 			if force {
 				path += "?force=true"
 			}
-			if err := approveIsolation(c, nodes, args[0], acl.Grant{}); err != nil {
-				return err
-			}
 			result := removal{Removed: args[0]}
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &result.Review); err != nil {
 				return err
@@ -197,7 +194,7 @@ func removeCommand() *cobra.Command {
 has issued and that are still valid, so that you can review them.`
 	c.Example = `  muster user rm bob`
 	c.Flags().BoolVar(&force, "force", false, "remove the last user, after which nodes no longer require credentials")
-	return cli.MarkDestructive(c)
+	return c
 }
 
 func whoamiCommand() *cobra.Command {

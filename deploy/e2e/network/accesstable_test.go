@@ -208,4 +208,16 @@ func TestClientsConnectAsTheManualSays_Long(t *testing.T) {
 		got = c.probeTable(script)
 		return slices.Equal(got, want)
 	})
+
+	// A team's services stay closed without its deployer. The map has that change once a later one has arrived.
+	c.cloud.AsRoot("user", "rm", "pay")
+	c.tokens["pay"] = c.cloud.Node.Token
+	c.cloud.AsRoot("group", "set", "/ops", "--isolated")
+	e2e.Await(t, "/ops to be isolated", func() bool {
+		got = c.probeTable(script)
+		return got[0] == "| no team | name | no | no | no | no |"
+	})
+	if first := slices.IndexFunc(exposures, func(e exposure) bool { return e.row == "a team" }); got[first] != want[first] {
+		t.Errorf("without the deployer: got %s, want %s", got[first], want[first])
+	}
 }

@@ -53,9 +53,9 @@ func (b *Schedulers) reserveNodePorts(ctx context.Context, ports []route.Publish
 	return services.TenantHostPorts(b.storedEntries(services.Store), b.policy().Directory()), b.openingPorts.release, nil
 }
 
-// watchNodePorts calls vacate at the start of a term, and after each commit that may open a node port or add a tenant.
+// watchTenants calls apply at the start of a term, and after each commit that may open a node port or add a tenant.
 // A task is placed either before that call, which finds it, or after it, when placement avoids the port.
-func watchNodePorts(term *feature.Term, vacate func(context.Context) error, log *slog.Logger) {
+func watchTenants(term *feature.Term, apply func(context.Context) error, log *slog.Logger) {
 	changed := make(chan struct{}, 1)
 	term.OnCommit(func(op *registry.Op) {
 		relevant := func(e *registry.Entry) bool {
@@ -68,8 +68,8 @@ func watchNodePorts(term *feature.Term, vacate func(context.Context) error, log 
 	term.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			var retry <-chan time.Time
-			if err := vacate(ctx); err != nil && ctx.Err() == nil {
-				log.Warn("failed to move tasks off the node ports of Kubernetes; retrying", "err", err)
+			if err := apply(ctx); err != nil && ctx.Err() == nil {
+				log.Warn("failed to apply a change of tenants or node ports to the services; retrying", "err", err)
 				retry = time.After(vacateRetryInterval)
 			}
 			select {
@@ -81,15 +81,17 @@ func watchNodePorts(term *feature.Term, vacate func(context.Context) error, log 
 	})
 }
 
-func (b *Schedulers) vacateNodePorts(ctx context.Context) error {
+// applyTenants records the teams of services, and moves tenants' tasks off the node ports of Kubernetes.
+func (b *Schedulers) applyTenants(ctx context.Context) error {
 	if !b.hasTenants() {
 		return nil
 	}
 	claims := b.kubernetesClaims()
-	if len(claims.NodePorts()) == 0 {
-		return nil
-	}
 	return b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		s.RecordTenants()
+		if len(claims.NodePorts()) == 0 {
+			return nil
+		}
 		killed, err := s.VacateNodePorts(now, claims)
 		for _, i := range killed {
 			b.cfg.Log.Warn("restarting a task whose host port is a node port of Kubernetes", "task", i.Task, "ports", i.Ports)

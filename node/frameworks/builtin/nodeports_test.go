@@ -25,7 +25,7 @@ func (vacateFeature) Routes() []feature.Route      { return nil }
 func (vacateFeature) Gauges(func(string, float64)) {}
 
 func (f vacateFeature) Lead(term *feature.Term) {
-	watchNodePorts(term, f, slog.New(slog.DiscardHandler))
+	watchTenants(term, f, slog.New(slog.DiscardHandler))
 }
 
 func TestNodePortsAreVacatedAfterElectionFailureAndRelevantCommits(t *testing.T) {

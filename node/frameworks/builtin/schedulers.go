@@ -200,7 +200,7 @@ func (b *Schedulers) Lead(term *feature.Term) {
 	b.Services.Lead(term)
 	b.Jobs.Lead(term)
 	b.Kubernetes.Lead(term)
-	watchNodePorts(term, b.vacateNodePorts, b.cfg.Log)
+	watchTenants(term, b.applyTenants, b.cfg.Log)
 }
 
 // Routes declares the APIs of all schedulers.

@@ -60,7 +60,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	sv.serviceModes, sv.groupVolumeHosts = r.serviceModes, r.GroupVolumeHosts
 	sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind = r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind
 	sv.brokenNodes = r.BrokenNodes
-	sv.trial = r.Trial
+	sv.trial, sv.team = r.Trial, r.Team
 	s.namespace.define(sv, r.App)
 	if r.App != nil {
 		s.noteVersion(r.App.Version)

@@ -18,6 +18,7 @@ type NetworkDefinition struct {
 	ID        string
 	AllowFrom []string
 	AllowAll  bool
+	Team      string // the innermost group that has had a deployer while the service existed
 	Routes    []route.Route
 	Ports     []DeclaredPort
 	Published []route.Published
@@ -33,12 +34,24 @@ type NetworkDefinition struct {
 	WasTenant     bool              // that service has belonged to a tenant
 }
 
-// recordTenant permanently marks a tenant's Compose service. Its names must not become trusted when the group loses its
-// last deployer or its settings.
-func (u updater) recordTenant() {
-	if !u.wasTenant && optionsOf(u.App).ProjectNetworks && u.policy.Directory().Owner(u.id) != "" {
-		u.wasTenant = true
-		u.store()
+// recordTenant permanently stores a service's team, and marks a tenant's Compose service. When the group loses its last
+// deployer or its settings, the service must not open, and its names must not become trusted.
+func (sv *Service) recordTenant() {
+	tenants := sv.policy.Directory()
+	if !sv.wasTenant && optionsOf(sv.App).ProjectNetworks && tenants.Owner(sv.id) != "" {
+		sv.wasTenant = true
+		sv.store()
+	}
+	if team := tenants.TeamOf(sv.id); sv.App != nil && sv.volume == nil && len(team) > len(sv.team) {
+		sv.team = team
+		sv.store()
+	}
+}
+
+// RecordTenants must be called after the tenants have changed.
+func (s *Scheduler) RecordTenants() {
+	for _, id := range slices.Sorted(maps.Keys(s.services)) {
+		s.services[id].recordTenant()
 	}
 }
 
@@ -93,7 +106,7 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	}
 	d.LeftBehind = r.LeftBehind
 	a := cmp.Or(r.App, r.Active, &definition.App{})
-	d.AllowAll = a.AllowAll
+	d.AllowAll, d.Team = a.AllowAll, r.Team
 	for _, p := range a.PortDefinitions {
 		d.Ports = append(d.Ports, DeclaredPort{p.Name, uint16(p.Port)})
 	}

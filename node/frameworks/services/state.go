@@ -83,8 +83,9 @@ type Service struct {
 	obstacleCache placement.ObstacleCache
 	searchFailure *searchFailure // may be nil
 
-	wasHealthy bool // see recordHealthy
-	wasTenant  bool // see recordTenant
+	wasHealthy bool   // see recordHealthy
+	wasTenant  bool   // see recordTenant
+	team       string // likewise
 
 	leftBehind []string // IDs of the tasks that a recovery has replaced, and that may still run
 

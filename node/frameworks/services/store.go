@@ -46,8 +46,9 @@ type serviceRecord struct {
 	Rollout *rollout `json:"rollout,omitempty"`
 	Trial   *trial   `json:"trial,omitempty"`
 
-	WasHealthy bool `json:"wasHealthy,omitempty"`
-	WasTenant  bool `json:"wasTenant,omitempty"`
+	WasHealthy bool   `json:"wasHealthy,omitempty"`
+	WasTenant  bool   `json:"wasTenant,omitempty"`
+	Team       string `json:"team,omitempty" since:"8,optional"`
 
 	LeftBehind  []string `json:"leftBehind,omitempty"`
 	BrokenNodes []string `json:"brokenNodes,omitempty"`
@@ -84,7 +85,7 @@ func (sv *Service) store() {
 	r.serviceModes, r.GroupVolumeHosts = sv.serviceModes, sv.groupVolumeHosts
 	r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind = sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind
 	r.BrokenNodes = sv.brokenNodes
-	r.Trial = sv.trial
+	r.Trial, r.Team = sv.trial, sv.team
 	r.Same = sv.Active != nil && sv.Active == sv.App
 	if r.Same {
 		r.Active = nil

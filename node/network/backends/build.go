@@ -51,7 +51,7 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 		for _, task := range d.LeftBehind { // a pod's backend has the ID of its instance
 			s.LeftBehind = append(s.LeftBehind, task, placement.InstanceOfTask(task))
 		}
-		isolation := tenants.IsolationOf(d.ID)
+		isolation := tenants.IsolationSince(d.ID, d.Team)
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {
 			s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""

@@ -43,7 +43,8 @@ func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host
 		return nil
 	}
 	path := tenant.PathOfTask(framework, task.GetTaskId().GetValue())
-	isolation, isLabeled := t.tenants.IsolationOf(path), labelOf(task.GetLabels(), tenant.IsolationLabel) != ""
+	launchedIn := labelOf(task.GetLabels(), tenant.IsolationLabel)
+	isolation, isLabeled := t.tenants.IsolationSince(path, launchedIn), launchedIn != ""
 	group := isolation.Explicit
 	if isLabeled {
 		group = isolation.Group

@@ -52,6 +52,18 @@ func TestConfinedNodeReportsOnlyAddressesInItsBlocks(t *testing.T) {
 	}
 }
 
+func TestServiceOfAFormerTeamStaysIsolatedUntilAnAdminOpensIt(t *testing.T) {
+	in := input(t, acl.BuiltInPrincipal)
+	in.Definitions[0].Team = "/shop"
+	if built, _ := build(in); !slices.Equal(built["db.shop.muster"].AllowFrom, []string{"/shop"}) {
+		t.Errorf("got allowFrom %v, want the team", built["db.shop.muster"].AllowFrom)
+	}
+	in.Groups = tenant.Groups{"/shop": {ID: "/shop", Isolated: new(false)}}
+	if built, _ := build(in); len(built["db.shop.muster"].AllowFrom) > 0 {
+		t.Errorf("got allowFrom %v, want none", built["db.shop.muster"].AllowFrom)
+	}
+}
+
 func TestComposeServicesOfFormerTenantsAreMarked(t *testing.T) {
 	in := input(t, acl.BuiltInPrincipal)
 	in.Definitions[0].ComposeLabels = map[string]string{"muster.compose.project": "shop"}

@@ -283,6 +283,6 @@ func (t *Tracker) hasLostIsolation(job *netmap.JobTask) bool {
 	if job == nil || job.Group == "" || (job.Compose != nil && job.Compose.MembersOnly) {
 		return false
 	}
-	isolation := t.tenants.IsolationOf(job.Path)
+	isolation := t.tenants.IsolationSince(job.Path, job.Group)
 	return job.Group != isolation.Group && job.Group != isolation.Explicit
 }
