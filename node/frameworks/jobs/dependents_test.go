@@ -236,15 +236,3 @@ func TestOnlyTheFirstOfTasksThatStartTogetherMustHaveResults(t *testing.T) {
 		t.Errorf("got %+v, %v", in, err)
 	}
 }
-
-func TestSharingAGroupVolumeWithADependencyGetsAWarning(t *testing.T) {
-	const volume = `"volumes":[{"containerPath":"/data","groupVolume":"work","mode":"RW"}],"docker":{"image":"box"}`
-	const pinned = `,"placement":{"constraints":[{"attribute":"hostname","operator":"IS","value":"a"}]}`
-	w := newWorld(t, jobJSON("lab.a", volume))
-	for fields, want := range map[string]bool{volume: true, volume + pinned: false, withDay: false} {
-		j, _ := w.parse(jobJSON("lab.b", fields+` / "dependencies":[{"id":"lab.a"}]`))
-		if got := w.s.SharedVolumeWarning(j); (got != "") != want {
-			t.Errorf("%s: got the warning %q", fields, got)
-		}
-	}
-}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"muster/node/frameworks/definition"
 	"muster/offers/tenant"
 )
 
@@ -61,24 +60,6 @@ func (s *Scheduler) checkResults(def *Job) error {
 		}
 	}
 	return nil
-}
-
-// SharedVolumeWarning returns a warning if a job probably expects a dependency's files in a group volume, or "".
-func (s *Scheduler) SharedVolumeWarning(def *Job) string {
-	namesNode := func(c Constraint) bool { return c.Attribute == "hostname" && c.Value != "" }
-	if p := def.Run.Placement; p != nil && slices.ContainsFunc(p.Constraints, namesNode) {
-		return ""
-	}
-	for _, d := range def.Dependencies {
-		for _, v := range def.Run.Volumes {
-			same := func(other definition.Volume) bool { return v.GroupVolume != "" && other.GroupVolume == v.GroupVolume }
-			if parent := s.jobs[d.ID]; parent != nil && d.Results == "" && slices.ContainsFunc(parent.Run.Volumes, same) {
-				return fmt.Sprintf("each node has its own group volume %s, so this job can miss files of %s: "+
-					"write them to $MESOS_SANDBOX, and select them with the dependency's field results", v.GroupVolume, d.ID)
-			}
-		}
-	}
-	return ""
 }
 
 // groupsOf returns the tenants that contain a job.

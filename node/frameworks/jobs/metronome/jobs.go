@@ -65,9 +65,6 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	if job.Run.IgnoresCmd() {
 		r.warnings = append(r.warnings, "run.cmd is ignored: without an image, run.args takes precedence")
 	}
-	if warning := r.scheduler.SharedVolumeWarning(job); warning != "" {
-		r.warnings = append(r.warnings, warning)
-	}
 	return job, schedules, nil
 }
 
