@@ -1,7 +1,9 @@
 package translate
 
 import (
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/node/secrets/catalog"
@@ -94,5 +96,18 @@ func TestMountOfLocalFilesMustNotHideVolume(t *testing.T) {
 		c := newFakeCluster()
 		expect(t, db, c.up(t, db), []string{"!error"})
 		expect(t, backup, c.up(t, db+", backup: "+backup), []string{want})
+	}
+}
+
+func TestManualListsEveryIgnoredKey(t *testing.T) {
+	page, err := os.ReadFile("../../../../deploy/docs/reference/warnings.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key := range harmless {
+		name := "`" + strings.TrimPrefix(key, "services.") + "`"
+		if !slices.Contains(immaterial, key) && !strings.Contains(string(page), name) {
+			t.Errorf("%s causes a warning: reject it, or say in warnings.md why ignoring it is safe", key)
+		}
 	}
 }
