@@ -26,8 +26,13 @@ func (p planner) networkPolicies(namespace string) (all []manifest) {
 	} else if isolated != "" {
 		add(networkpolicy.GroupDefaultPolicy, []string{"Ingress"}, fields{"ingress": p.ingressRules(isolated)})
 	}
-	if settings.LimitsEgress() {
-		types, spec["egress"] = append(types, "Egress"), p.egressRules(settings)
+	closesLinkLocal := p.Directory.Secured && p.Directory.Owner(p.cluster.PathOf(namespace)) != "" &&
+		!slices.Contains(settings.Allow, tenant.HostNetwork)
+	switch {
+	case settings.LimitsEgress():
+		types, spec["egress"] = append(types, "Egress"), p.egressRules(settings, closesLinkLocal)
+	case closesLinkLocal:
+		types, spec["egress"] = append(types, "Egress"), allButLinkLocal()
 	}
 	add(networkpolicy.GroupPolicy, types, spec)
 	return all
@@ -55,7 +60,7 @@ func (p planner) ingressRules(group string) []fields {
 }
 
 // egressRules allows the cluster network and a group's destinations. A rule without peers would allow everything.
-func (p planner) egressRules(settings tenant.Settings) []fields {
+func (p planner) egressRules(settings tenant.Settings, closesLinkLocal bool) []fields {
 	rules := []fields{}
 	if own := slices.Concat(p.Network.Ranges.Tasks, p.Network.Ranges.VIPs); len(own) > 0 {
 		rules = append(rules, fields{"to": ipBlocks(own)})
@@ -70,11 +75,42 @@ func (p planner) egressRules(settings tenant.Settings) []fields {
 		for _, r := range rule.Ports {
 			ports = append(ports, fields{"protocol": r.Protocol, "port": r.First, "endPort": r.Last})
 		}
-		if len(networks) > 0 {
-			rules = append(rules, fields{"to": ipBlocks(networks), "ports": ports})
+		peers := ipBlocks(networks)
+		if closesLinkLocal {
+			peers = ipBlocksWithoutLinkLocal(networks...)
+		}
+		if len(peers) > 0 {
+			rules = append(rules, fields{"to": peers, "ports": ports})
 		}
 	}
 	return rules
+}
+
+// allButLinkLocal returns egress rules that also allow all DNS queries, because some clouds' name servers are link-local.
+func allButLinkLocal() []fields {
+	everywhere := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	return []fields{
+		{"to": ipBlocksWithoutLinkLocal(everywhere)},
+		{"ports": []fields{{"protocol": "UDP", "port": 53}, {"protocol": "TCP", "port": 53}}},
+	}
+}
+
+// ipBlocksWithoutLinkLocal keeps a link-local network only if it is named, and not just a part of a larger one.
+func ipBlocksWithoutLinkLocal(networks ...netip.Prefix) (peers []fields) {
+	for _, n := range networks {
+		block := fields{"cidr": n.String()}
+		var except []string
+		for _, local := range allowlist.LinkLocal {
+			if n.Bits() < local.Bits() && n.Contains(local.Addr()) {
+				except = append(except, local.String())
+			}
+		}
+		if len(except) > 0 {
+			block["except"] = except
+		}
+		peers = append(peers, fields{"ipBlock": block})
+	}
+	return peers
 }
 
 func ipBlocks(networks []netip.Prefix) (peers []fields) {

@@ -139,6 +139,26 @@ func TestNetworkPoliciesFollowTheGroupsSettings(t *testing.T) {
 	}
 }
 
+func TestPodsOfATeamReachOnlyTheLinkLocalAddressesThatItsGroupNames(t *testing.T) {
+	const everywhere = `{"cidr":"0.0.0.0/0","except":["169.254.0.0/16","100.100.100.200/32","168.63.129.16/32"]}`
+	for _, test := range []struct {
+		settings tenant.Settings
+		want     string
+	}{
+		{tenant.Settings{}, everywhere},
+		{tenant.Settings{Egress: []string{"0.0.0.0/0:80"}}, everywhere},
+		{tenant.Settings{Egress: []string{"169.254.169.254:80"}}, `{"cidr":"169.254.169.254/32"}`},
+		{tenant.Settings{Allow: []tenant.Allowance{tenant.HostNetwork}}, ""},
+	} {
+		p := newPlanner(test.settings)
+		p.Directory.Secured = true
+		got := specOf(t, p, key{networkPolicies, "shop", "muster-group"})
+		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
+			t.Errorf("%+v: got %s, want %s", test.settings, got, test.want)
+		}
+	}
+}
+
 func TestControllerSecuresRepairsAndReleasesANamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
