@@ -278,6 +278,7 @@ services:
       muster.compose.items: "secret:/blog/password"
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.service: db
       muster.compose.volumes: "own=instance,bind.bind=instance,shared=shared"
     maxLaunchDelaySeconds: 300
@@ -331,6 +332,7 @@ services:
       muster.compose.items: "config:/blog/bind.site.conf"
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.service: web
       muster.compose.volumes: shared=shared
     maxLaunchDelaySeconds: 300
@@ -540,6 +542,7 @@ services:
     version: "2027-01-05T14:02:09.473Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:02:09.473Z", lastScalingAt: "2027-01-05T14:02:09.473Z"}
   /team/report:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -599,6 +602,7 @@ services:
     labels:
       muster.compose.endpoint-mode: vip
       muster.compose.project: wiki
+      muster.compose.reach: cluster
       muster.compose.service: db
       muster.compose.volumes: own=instance
     maxLaunchDelaySeconds: 300
@@ -644,6 +648,7 @@ service versions:
         muster.compose.items: "secret:/blog/password"
         muster.compose.node: voter1
         muster.compose.project: blog
+        muster.compose.reach: cluster
         muster.compose.service: db
         muster.compose.volumes: "own=instance,bind.bind=instance,shared=shared"
       maxLaunchDelaySeconds: 300
@@ -695,6 +700,7 @@ service versions:
         muster.compose.items: "config:/blog/bind.site.conf"
         muster.compose.node: voter1
         muster.compose.project: blog
+        muster.compose.reach: cluster
         muster.compose.service: web
         muster.compose.volumes: shared=shared
       maxLaunchDelaySeconds: 300
@@ -899,6 +905,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 1}
   /team/report:
     "2027-01-05T14:02:10.367Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -956,6 +963,7 @@ service versions:
       labels:
         muster.compose.endpoint-mode: vip
         muster.compose.project: wiki
+        muster.compose.reach: cluster
         muster.compose.service: db
         muster.compose.volumes: own=instance
       maxLaunchDelaySeconds: 300
@@ -1240,6 +1248,7 @@ jobs:
       muster.compose.digest: "4a079c35d5523d30"
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.service: seed
       muster.compose.volumes: shared=shared
     run:

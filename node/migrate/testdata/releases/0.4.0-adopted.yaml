@@ -334,6 +334,7 @@ services:
       muster.compose.networks: blog_back
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.revision: "2"
       muster.compose.service: db
       muster.compose.volumes: "own=instance,bind.bind=instance,shared=shared"
@@ -395,6 +396,7 @@ services:
       muster.compose.networks: "blog_back,blog_default"
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.retries: "3"
       muster.compose.revision: "2"
       muster.compose.service: web
@@ -702,6 +704,7 @@ services:
       muster.compose.image: "{\"digest\":\"sha256:fc2f073174fc7a51979051e85335eb10b7a168a0cb581f5ad18ded1ebdc0763d\",\"defaults\":{}}"
       muster.compose.image-volumes: /image
       muster.compose.project: wiki
+      muster.compose.reach: cluster
       muster.compose.revision: "2"
       muster.compose.service: db
       muster.compose.volumes: own=instance
@@ -754,6 +757,7 @@ service versions:
         muster.compose.networks: blog_back
         muster.compose.node: voter1
         muster.compose.project: blog
+        muster.compose.reach: cluster
         muster.compose.revision: "2"
         muster.compose.service: db
         muster.compose.volumes: "own=instance,bind.bind=instance,shared=shared"
@@ -812,6 +816,7 @@ service versions:
         muster.compose.networks: "blog_back,blog_default"
         muster.compose.node: voter1
         muster.compose.project: blog
+        muster.compose.reach: cluster
         muster.compose.retries: "3"
         muster.compose.revision: "2"
         muster.compose.service: web
@@ -1105,6 +1110,7 @@ service versions:
         muster.compose.image: "{\"digest\":\"sha256:fc2f073174fc7a51979051e85335eb10b7a168a0cb581f5ad18ded1ebdc0763d\",\"defaults\":{}}"
         muster.compose.image-volumes: /image
         muster.compose.project: wiki
+        muster.compose.reach: cluster
         muster.compose.revision: "2"
         muster.compose.service: db
         muster.compose.volumes: own=instance
@@ -1448,6 +1454,7 @@ jobs:
       muster.compose.networks: blog_default
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.revision: "2"
       muster.compose.service: seed
       muster.compose.volumes: shared=shared

@@ -412,6 +412,7 @@ services:
       muster.compose.networks: blog_back
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.revision: "2"
       muster.compose.service: db
       muster.compose.volumes: "own=instance,bind.bind=instance,shared=shared"
@@ -473,6 +474,7 @@ services:
       muster.compose.networks: "blog_back,blog_default"
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.retries: "3"
       muster.compose.revision: "2"
       muster.compose.service: web
@@ -758,6 +760,7 @@ services:
       muster.compose.image: "{\"digest\":\"sha256:a8e5473c5ef823f1f48293fd93295c5642ce1dbbd1181befe406880e7b495727\",\"defaults\":{}}"
       muster.compose.image-volumes: /image
       muster.compose.project: wiki
+      muster.compose.reach: cluster
       muster.compose.revision: "2"
       muster.compose.service: db
       muster.compose.volumes: own=instance
@@ -810,6 +813,7 @@ service versions:
         muster.compose.networks: blog_back
         muster.compose.node: voter1
         muster.compose.project: blog
+        muster.compose.reach: cluster
         muster.compose.revision: "2"
         muster.compose.service: db
         muster.compose.volumes: "own=instance,bind.bind=instance,shared=shared"
@@ -868,6 +872,7 @@ service versions:
         muster.compose.networks: "blog_back,blog_default"
         muster.compose.node: voter1
         muster.compose.project: blog
+        muster.compose.reach: cluster
         muster.compose.retries: "3"
         muster.compose.revision: "2"
         muster.compose.service: web
@@ -1140,6 +1145,7 @@ service versions:
         muster.compose.image: "{\"digest\":\"sha256:a8e5473c5ef823f1f48293fd93295c5642ce1dbbd1181befe406880e7b495727\",\"defaults\":{}}"
         muster.compose.image-volumes: /image
         muster.compose.project: wiki
+        muster.compose.reach: cluster
         muster.compose.revision: "2"
         muster.compose.service: db
         muster.compose.volumes: own=instance
@@ -1445,6 +1451,7 @@ jobs:
       muster.compose.networks: blog_default
       muster.compose.node: voter1
       muster.compose.project: blog
+      muster.compose.reach: cluster
       muster.compose.revision: "2"
       muster.compose.service: seed
       muster.compose.volumes: shared=shared

@@ -450,6 +450,7 @@ services:
   /kubernetes/kubernetes/etcd: {}
   /kubernetes/kubernetes/scheduler: {}
   /shop/api:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -468,6 +469,7 @@ services:
     version: "2027-01-05T14:03:59.263Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:59.263Z", lastScalingAt: "2027-01-05T14:03:59.263Z"}
   /shop/archive:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -487,6 +489,7 @@ services:
     version: "2027-01-05T14:03:47.104Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:46.484Z", lastScalingAt: "2027-01-05T14:03:47.104Z"}
   /shop/db:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     backup: {keep: 7, schedule: "0 3 * * *", to: /var/lib/shared/backups}
@@ -508,6 +511,7 @@ services:
     version: "2027-01-05T14:03:46.420Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:45.434Z", lastScalingAt: "2027-01-05T14:03:45.434Z"}
   /shop/ledger:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     backup: {keySecret: /shop/backup-key, schedule: "0 4 * * *", to: /var/lib/shared/backups}
@@ -530,6 +534,7 @@ services:
     version: "2027-01-05T14:03:50.500Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:49.869Z", lastScalingAt: "2027-01-05T14:03:49.869Z"}
   /shop/moved:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -549,6 +554,7 @@ services:
     version: "2027-01-05T14:03:48.098Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:47.463Z", lastScalingAt: "2027-01-05T14:03:47.463Z"}
   /shop/proxy:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -579,6 +585,7 @@ services:
     version: "2027-01-05T14:03:57.650Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:57.650Z", lastScalingAt: "2027-01-05T14:03:57.650Z"}
   /shop/unplaced:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: "true"
@@ -597,6 +604,7 @@ services:
     version: "2027-01-05T14:03:58.039Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:03:58.039Z", lastScalingAt: "2027-01-05T14:03:58.039Z"}
   /shop/vault:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -846,6 +854,7 @@ service versions:
       upgradeStrategy: {}
   /shop/api:
     "2027-01-05T14:03:59.109Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -864,6 +873,7 @@ service versions:
     "2027-01-05T14:03:59.263Z": {env: {SHOW: echo canary}}
   /shop/archive:
     "2027-01-05T14:03:46.484Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -883,6 +893,7 @@ service versions:
     "2027-01-05T14:03:47.104Z": {}
   /shop/db:
     "2027-01-05T14:03:45.434Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -904,6 +915,7 @@ service versions:
       labels: {revision: "2"}
   /shop/ledger:
     "2027-01-05T14:03:49.869Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -925,6 +937,7 @@ service versions:
       standby: {constraints: [[hostname, IS, voter1]]}
   /shop/moved:
     "2027-01-05T14:03:47.463Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -944,6 +957,7 @@ service versions:
     "2027-01-05T14:03:48.098Z": {constraints: removed}
   /shop/proxy:
     "2027-01-05T14:03:57.650Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -973,6 +987,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 0.5}
   /shop/unplaced:
     "2027-01-05T14:03:58.039Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: "true"
@@ -990,6 +1005,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 1}
   /shop/vault:
     "2027-01-05T14:03:58.096Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -1121,6 +1137,7 @@ service versions:
 
 pods:
   /shop/pod:
+    allowAll: true
     containers:
       -
         exec: {command: {shell: exec sleep 99999}}

@@ -511,6 +511,7 @@ services:
   /kubernetes/kubernetes/etcd: {}
   /kubernetes/kubernetes/scheduler: {}
   /shop/api:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -529,6 +530,7 @@ services:
     version: "2027-01-05T14:05:12.997Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:05:12.997Z", lastScalingAt: "2027-01-05T14:05:12.997Z"}
   /shop/archive:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -548,6 +550,7 @@ services:
     version: "2027-01-05T14:04:51.555Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:04:50.743Z", lastScalingAt: "2027-01-05T14:04:51.555Z"}
   /shop/db:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     backup: {keep: 7, schedule: "0 3 * * *", to: /var/lib/shared/backups}
@@ -569,6 +572,7 @@ services:
     version: "2027-01-05T14:04:50.630Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:04:49.727Z", lastScalingAt: "2027-01-05T14:04:49.727Z"}
   /shop/ledger:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     backup: {keySecret: /shop/backup-key, schedule: "0 4 * * *", to: /var/lib/shared/backups}
@@ -591,6 +595,7 @@ services:
     version: "2027-01-05T14:04:55.816Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:04:55.067Z", lastScalingAt: "2027-01-05T14:04:55.067Z"}
   /shop/moved:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -610,6 +615,7 @@ services:
     version: "2027-01-05T14:04:52.843Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:04:52.009Z", lastScalingAt: "2027-01-05T14:04:52.009Z"}
   /shop/proxy:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -640,6 +646,7 @@ services:
     version: "2027-01-05T14:05:11.078Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:05:11.078Z", lastScalingAt: "2027-01-05T14:05:11.078Z"}
   /shop/unplaced:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: "true"
@@ -658,6 +665,7 @@ services:
     version: "2027-01-05T14:05:11.528Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:05:11.528Z", lastScalingAt: "2027-01-05T14:05:11.528Z"}
   /shop/vault:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -909,6 +917,7 @@ service versions:
       upgradeStrategy: {}
   /shop/api:
     "2027-01-05T14:05:12.827Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -927,6 +936,7 @@ service versions:
     "2027-01-05T14:05:12.997Z": {env: {SHOW: echo canary}}
   /shop/archive:
     "2027-01-05T14:04:50.743Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -946,6 +956,7 @@ service versions:
     "2027-01-05T14:04:51.555Z": {}
   /shop/db:
     "2027-01-05T14:04:49.727Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -967,6 +978,7 @@ service versions:
       labels: {revision: "2"}
   /shop/ledger:
     "2027-01-05T14:04:55.067Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -988,6 +1000,7 @@ service versions:
       standby: {constraints: [[hostname, IS, voter1]]}
   /shop/moved:
     "2027-01-05T14:04:52.009Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -1007,6 +1020,7 @@ service versions:
     "2027-01-05T14:04:52.843Z": {constraints: removed}
   /shop/proxy:
     "2027-01-05T14:05:11.078Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -1036,6 +1050,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 0.5}
   /shop/unplaced:
     "2027-01-05T14:05:11.528Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: "true"
@@ -1053,6 +1068,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 1}
   /shop/vault:
     "2027-01-05T14:05:11.615Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -1184,6 +1200,7 @@ service versions:
 
 pods:
   /shop/pod:
+    allowAll: true
     containers:
       -
         exec: {command: {shell: exec sleep 99999}}

@@ -435,6 +435,7 @@ services:
   /kubernetes/kubernetes/etcd: {}
   /kubernetes/kubernetes/scheduler: {}
   /shop/api:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -453,6 +454,7 @@ services:
     version: "2027-01-05T14:08:44.064Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:44.064Z", lastScalingAt: "2027-01-05T14:08:44.064Z"}
   /shop/archive:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -472,6 +474,7 @@ services:
     version: "2027-01-05T14:08:18.498Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:14.889Z", lastScalingAt: "2027-01-05T14:08:18.498Z"}
   /shop/db:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     backup: {keep: 7, schedule: "0 3 * * *", to: /var/lib/shared/backups}
@@ -493,6 +496,7 @@ services:
     version: "2027-01-05T14:08:14.847Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:11.070Z", lastScalingAt: "2027-01-05T14:08:11.070Z"}
   /shop/ledger:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     backup: {keySecret: /shop/backup-key, schedule: "0 4 * * *", to: /var/lib/shared/backups}
@@ -515,6 +519,7 @@ services:
     version: "2027-01-05T14:08:30.280Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:26.715Z", lastScalingAt: "2027-01-05T14:08:26.715Z"}
   /shop/moved:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -534,6 +539,7 @@ services:
     version: "2027-01-05T14:08:22.457Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:18.877Z", lastScalingAt: "2027-01-05T14:08:18.877Z"}
   /shop/proxy:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -564,6 +570,7 @@ services:
     version: "2027-01-05T14:08:39.977Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:39.977Z", lastScalingAt: "2027-01-05T14:08:39.977Z"}
   /shop/unplaced:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: "true"
@@ -582,6 +589,7 @@ services:
     version: "2027-01-05T14:08:40.358Z"
     versionInfo: {lastConfigChangeAt: "2027-01-05T14:08:40.358Z", lastScalingAt: "2027-01-05T14:08:40.358Z"}
   /shop/vault:
+    allowAll: true
     backoffFactor: 1.15
     backoffSeconds: 1
     cmd: exec sleep 99999
@@ -834,6 +842,7 @@ service versions:
       upgradeStrategy: {}
   /shop/api:
     "2027-01-05T14:08:43.987Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -852,6 +861,7 @@ service versions:
     "2027-01-05T14:08:44.064Z": {env: {SHOW: echo canary}}
   /shop/archive:
     "2027-01-05T14:08:14.889Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -871,6 +881,7 @@ service versions:
     "2027-01-05T14:08:18.498Z": {}
   /shop/db:
     "2027-01-05T14:08:11.070Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -892,6 +903,7 @@ service versions:
       labels: {revision: "2"}
   /shop/ledger:
     "2027-01-05T14:08:26.715Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -913,6 +925,7 @@ service versions:
       standby: {constraints: [[hostname, IS, voter1]]}
   /shop/moved:
     "2027-01-05T14:08:18.877Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -932,6 +945,7 @@ service versions:
     "2027-01-05T14:08:22.457Z": {constraints: removed}
   /shop/proxy:
     "2027-01-05T14:08:39.977Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -961,6 +975,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 0.5}
   /shop/unplaced:
     "2027-01-05T14:08:40.358Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: "true"
@@ -978,6 +993,7 @@ service versions:
       upgradeStrategy: {maximumOverCapacity: 1, minimumHealthCapacity: 1}
   /shop/vault:
     "2027-01-05T14:08:40.389Z":
+      allowAll: true
       backoffFactor: 1.15
       backoffSeconds: 1
       cmd: exec sleep 99999
@@ -1110,6 +1126,7 @@ service versions:
 
 pods:
   /shop/pod:
+    allowAll: true
     containers:
       -
         exec: {command: {shell: exec sleep 99999}}
