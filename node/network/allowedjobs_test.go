@@ -70,7 +70,7 @@ func TestTeamIsolatesOnlyTheJobTasksThatStartedInIt(t *testing.T) {
 			t.Errorf("got the tasks and clients %s, want %s", got, want)
 		}
 	}
-	expect("etl.load_2[]")
+	expect("etl.load_2[/etl]") // the team has no deployer at present
 	w.put(acl.UsersStore, "ann", acl.Grant{Role: acl.Deployer, Group: "/etl"})
 	expect("etl.load_1[]etl.load_2[/etl]")
 	w.put(tenant.Store, "/etl", tenant.Settings{Isolated: new(true)})

@@ -78,7 +78,7 @@ func (f *Feature) fetchProject(c *netmap.Compose) error {
 
 // serveComposeNames gives a Compose container the names and the name server address that it would have in Docker.
 func (f *Feature) serveComposeNames(t rules.LocalTask, instance string) error {
-	if !t.Address.IsValid() || f.cfg.Machine.Names == nil {
+	if t.Compose == nil || !t.Address.IsValid() || f.cfg.Machine.Names == nil {
 		return nil
 	}
 	c := nameserver.Container{
@@ -128,7 +128,7 @@ func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 	local.Compose = netmap.ParseCompose(local.Path, func(key string) string {
 		return tasklabel.Value(t.Info.GetLabels(), key)
 	})
-	if local.Compose != nil && f.rules != nil {
+	if (local.Compose != nil || local.Group != "") && f.rules != nil {
 		local.Address, _ = f.cfg.Machine.Kernel.ContainerAddress(local.Container)
 	}
 	for _, r := range slices.Concat(t.Info.GetResources(), t.Executor.GetResources()) {

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -184,7 +185,8 @@ func (c *serviceChecker) allowed() bool {
 	case c.Client == "" && c.status.Ingress != nil && len(s.Routes) > 0:
 		return c.pass(checkAllowed, "the ingress proxy on %s may connect", c.From.Name)
 	}
-	return c.fail(checkAllowed, "add the client's service or group to allowFrom of "+s.ID,
+	remedy := fmt.Sprintf("set allowFrom of %s to %s and the client's service or group", s.ID, list(s.AllowFrom))
+	return c.fail(checkAllowed, remedy,
 		"%s admits only %s, which excludes %s", s.ID, list(s.AllowFrom), cmp.Or(c.Client, "every task on "+c.From.Name))
 }
 

@@ -61,8 +61,8 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 			addMachine(b.Node)
 		}
 	}
-	for _, t := range c.Tasks { // a new local container need not wait for the leader
-		if networks := pendingNetworks(c.Map, t); networks != nil && s.AdmitsMember(t.Path, networks) {
+	for _, t := range c.starting {
+		if s.AdmitsMember(t.Path, t.Compose) {
 			sources = append(sources, t.Address)
 		}
 	}

@@ -27,6 +27,7 @@ type converter struct {
 	services []*netmap.Service // including the jobs, which have no virtual IP
 
 	confinedIngress []netip.Addr
+	starting        []LocalTask // see startingClients
 }
 
 // Convert returns the kernel state for a map. It is the zero Spec if the local node is not in the map.
@@ -38,7 +39,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 	c := converter{
 		Map: m, Conditions: conditions, confinedIngress: confinedIngress(m),
 		clashes:  cluster.OverlappingNetworks(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
-		services: m.Workloads(),
+		services: m.Workloads(), starting: startingClients(m, conditions.Tasks),
 	}
 	spec := cluster.Spec{
 		Address: local.Address(), Blocks: local.Blocks, Machine: local.Machine,

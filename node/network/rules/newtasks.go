@@ -20,7 +20,7 @@ type LocalTask struct {
 	Group      string // the value of its tenant.IsolationLabel
 
 	Compose *netmap.Compose // from its labels
-	Address netip.Addr      // its own cluster address; set only together with Compose
+	Address netip.Addr      // its own cluster address; set only together with Compose or Group
 }
 
 // IsPending reports whether a task needs rules that the map does not provide yet.
@@ -56,6 +56,18 @@ func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
 		return &netmap.Service{ID: t.Path, AllowFrom: []string{id}}
 	}
 	return nil
+}
+
+// startingClients returns the local tasks whose own addresses are not in the map yet, with their current networks.
+// Servers on the same node admit them without waiting for the leader.
+func startingClients(m *netmap.Map, tasks []LocalTask) (starting []LocalTask) {
+	for _, t := range tasks {
+		if t.Address.IsValid() && IsPending(m, t) {
+			t.Compose = pendingNetworks(m, t)
+			starting = append(starting, t)
+		}
+	}
+	return starting
 }
 
 // pendingRestrictions covers the local tasks whose addresses are not in the map.

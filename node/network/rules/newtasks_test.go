@@ -47,6 +47,18 @@ func TestNewTaskIsProtectedBeforeTheMapListsIt(t *testing.T) {
 	}
 }
 
+func TestNewTaskOfATeamReachesItsLocalServersImmediately(t *testing.T) {
+	db := service("/shop/db", "10.214.0.1", backend("10.213.1.2", netmap.Ready))
+	db.AllowFrom = []string{"/shop"}
+	spec := Convert(newMap(db), Conditions{Tasks: []LocalTask{
+		{Backend: "a", Path: "/shop/report", Job: true, Group: "/shop", Address: ip("10.213.1.3")},
+		{Backend: "b", Path: "/bank/report", Job: true, Group: "/bank", Address: ip("10.213.1.4")},
+	}})
+	if got := fmt.Sprint(spec.Restrictions[0].Sources); got != "[10.213.1.2 10.213.1.3]" {
+		t.Errorf("the database admits %s, want itself and its team's job", got)
+	}
+}
+
 func TestRulesOfTaskThatWasNeverListedAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, tasks := &fakeNode{}, &signal[[]LocalTask]{}
