@@ -1,16 +1,46 @@
 package compose
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/translate"
 	"muster/node/apitypes"
+	"muster/node/client"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
 	"muster/offers/extension/composelabel"
 )
+
+// fetchInternalNetworks returns translate.Input.InternalNetworks, if the project has an external network. The project's
+// own services count too, so that a network stays internal when the project that declared it is removed.
+func fetchInternalNetworks(ctx context.Context, nodes *client.Client, in translate.Input) (map[string]bool, error) {
+	isExternal := func(n types.NetworkConfig) bool { return bool(n.External) }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(in.Project.Networks)), isExternal) {
+		return nil, nil
+	}
+	services, err := fetchServicesOfProjects(ctx, nodes, in.Parent)
+	if err != nil {
+		return nil, fmt.Errorf("networks: check whether the external networks are internal: %w", err)
+	}
+
+	internal := map[string]bool{}
+	for _, a := range (&deployed{services: services}).active().services {
+		if a.Labels[composelabel.Internal] != "true" {
+			continue
+		}
+		for name := range strings.SplitSeq(a.Labels[composelabel.Networks], ",") {
+			internal[name] = true
+		}
+	}
+	return internal, nil
+}
 
 // warnOfUnsharedNames warns if the project joins a network of another project whose short names it cannot resolve.
 func (u *update) warnOfUnsharedNames() {

@@ -1,10 +1,16 @@
 package compose
 
 import (
+	"fmt"
+	"net/http"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"muster/cmd/muster/compose/translate"
+	"muster/node/client"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
 	"muster/offers/extension/composelabel"
@@ -38,5 +44,36 @@ func TestNamesThatASharedNetworkDoesNotResolveAreReported(t *testing.T) {
 	})
 	if len(got) != 1 || !strings.Contains(got[0], "db.data.shop.muster for db") {
 		t.Errorf("got %q, want one warning about shop/data", got)
+	}
+}
+
+func TestInternalNetworksAreLearnedFromProjectsWithTheSameParent(t *testing.T) {
+	service := func(id, network, label string) string {
+		return fmt.Sprintf(`{"id": %q, "labels": {%q: %q, %q: "true"%s}}`,
+			id, composelabel.Networks, network, composelabel.Internal, label)
+	}
+	apps := `{"apps": [` + strings.Join([]string{
+		service("/p1/db", "a,b", ""), service("/team/p1/db", "c", ""),
+		service("/down/db", "d", `, "muster.compose.stopped": "true"`),
+		`{"id": "/p1/web", "labels": {"muster.compose.networks": "a,e"}}`,
+	}, ",") + `]}`
+	for _, c := range []struct {
+		external types.External
+		status   int
+		want     string
+	}{
+		{true, http.StatusOK, "map[a:true b:true] <nil>"},
+		{true, http.StatusForbidden, "check whether the external networks are internal"},
+		{false, http.StatusForbidden, "map[] <nil>"},
+	} {
+		fakeCluster(t).Handle("GET /v2/apps", respond(c.status, apps))
+		nodes, err := client.New(client.Config{Address: os.Getenv("MUSTER_API")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		in := translate.Input{Parent: "/", Project: &types.Project{Networks: types.Networks{"a": {External: c.external}}}}
+		if got := fmt.Sprint(fetchInternalNetworks(t.Context(), nodes, in)); !strings.Contains(got, c.want) {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
 	}
 }

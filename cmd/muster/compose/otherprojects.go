@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"path"
@@ -12,6 +13,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
+	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 )
@@ -84,14 +86,11 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 		others[name] = cmp.Or(others[name], &otherProject{name: name})
 		return others[name]
 	}
-	var list struct{ Apps []*marathon.App }
-	if err := u.nodes.GetJSON(ctx, "/v2/apps?label="+translate.ProjectLabel, &list); err != nil {
+	services, err := fetchServicesOfProjects(ctx, u.nodes, path.Dir(u.project.Group))
+	if err != nil {
 		return nil, err
 	}
-	for _, a := range list.Apps {
-		if path.Dir(path.Dir(a.ID)) != path.Dir(u.project.Group) {
-			continue
-		}
+	for _, a := range services {
 		p := project(a.Labels[translate.ProjectLabel])
 		p.services = append(p.services, a)
 	}
@@ -122,4 +121,13 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 	}
 	delete(others, u.project.Name)
 	return others, nil
+}
+
+// fetchServicesOfProjects returns the services of all projects with the given parent group that the user may read.
+func fetchServicesOfProjects(ctx context.Context, nodes *client.Client, parent string) ([]*marathon.App, error) {
+	var list struct{ Apps []*marathon.App }
+	if err := nodes.GetJSON(ctx, "/v2/apps?label="+translate.ProjectLabel, &list); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(list.Apps, func(a *marathon.App) bool { return path.Dir(path.Dir(a.ID)) != parent }), nil
 }

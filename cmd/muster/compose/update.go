@@ -92,6 +92,9 @@ func prepareUpdate(
 	if u.inventory, err = fetchInventory(c.Context(), nodes, project); err != nil {
 		return nil, err
 	}
+	if in.InternalNetworks, err = fetchInternalNetworks(c.Context(), nodes, in); err != nil {
+		return nil, err
+	}
 	if r := u.inventory.record; r.hidden {
 		warnf(c, "searching the nodes for the project's volumes, because their list is unavailable: %v", r.unavailable)
 	}

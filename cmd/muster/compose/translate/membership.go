@@ -25,6 +25,12 @@ func (t *translator) networkName(key string) string {
 	return QualifiedName(t.Parent, cmp.Or(t.Project.Networks[key].Name, t.Project.Name+"_"+key))
 }
 
+// isInternal reports whether a network is internal. As in Docker, another project decides that for an external one.
+func (t *translator) isInternal(key string) bool {
+	n := t.Project.Networks[key]
+	return n.Internal || (bool(n.External) && t.InternalNetworks[t.networkName(key)])
+}
+
 // defaultBridge is the key of the network that stands for Docker's default bridge. Each project has its own, because
 // projects would share their names through a common one.
 const defaultBridge = "docker0"
@@ -48,7 +54,7 @@ func (s *service) joinDefaultBridge() {
 // definesNetworks reports whether the project has more than a plain default network.
 func (t *translator) definesNetworks() bool {
 	for key, n := range t.Project.Networks {
-		if n.Internal || len(n.Ipam.Config) > 0 || t.networkName(key) != t.out.Name+"_default" {
+		if t.isInternal(key) || len(n.Ipam.Config) > 0 || t.networkName(key) != t.out.Name+"_default" {
 			return true
 		}
 	}
@@ -68,7 +74,7 @@ func (s *service) joinNetworks() {
 		}
 		s.addToLabel(composelabel.Networks, name)
 		s.takeFixedAddress(key)
-		internal = internal && s.Project.Networks[key].Internal
+		internal = internal && s.isInternal(key)
 	}
 	if length := len(s.labels[composelabel.Networks]); length > netmap.MaxLabelLength {
 		s.failAt("networks", "the names have %d characters together: use at most %d", length, netmap.MaxLabelLength)

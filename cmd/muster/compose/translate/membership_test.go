@@ -50,3 +50,20 @@ func TestNetworksBeyondTheLimitAreRejected(t *testing.T) {
 	file := "services: {a: {image: i, " + networks + "}}}\n" + networks + "}"
 	expect(t, "too many", describe(t, file, nil), []string{"error services.a.networks"})
 }
+
+func TestExternalNetworkIsInternalIfTheClusterKnowsItAsSuch(t *testing.T) {
+	for network, want := range map[string]string{
+		"{external: true, name: shared}": "muster.compose.internal:true",
+		"{external: true, name: other}":  "!muster.compose.internal",
+		"{name: shared}":                 "!muster.compose.internal",
+	} {
+		loaded, err := load("services: {a: {image: i, networks: [n]}}\nnetworks: {n: " + network + "}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		in := input(loaded)
+		in.InternalNetworks = map[string]bool{"shared": true}
+		p, err := Translate(in)
+		expect(t, network, describeResult(t, p, err), []string{want})
+	}
+}

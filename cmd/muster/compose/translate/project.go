@@ -35,6 +35,8 @@ type Input struct {
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
+	// InternalNetworks holds the qualified names of the networks that deployed services show to be internal.
+	InternalNetworks map[string]bool
 
 	Storage      *storage.State      // Translate updates it; nil for a new project
 	ImageVolumes map[string][]string // the VOLUME paths of each service's image, by ID; default: ImageVolumesLabel
