@@ -41,6 +41,7 @@ var expansions = map[string]func(definition.Home, string) string{
 	"service SERVICE": definition.Home.Path,
 	"secret NAME":     definition.Home.Path,
 	"config NAME":     definition.Home.Path,
+	"group GROUP":     definition.Home.Path,
 	"job JOB":         definition.Home.Job,
 }
 

@@ -52,7 +52,6 @@ func (s groupStore) plan(defs []declaration) ([]change, error) {
 		if !ok || old == nil {
 			continue
 		}
-		next.Nested = next.Nested || old.Nested
 		if next.Egress == nil && old.LimitsEgress() {
 			next.Egress = []string{allowlist.All}
 		}

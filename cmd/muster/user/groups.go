@@ -62,6 +62,7 @@ type groupFlags struct {
 
 // apply changes the settings whose flags were given.
 func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (err error) {
+	s.Nested = false // the cluster decides again, so that an admin's change takes the settings over from the deployers
 	if s.Quota == nil {
 		s.Quota = tenant.Quota{}
 	}

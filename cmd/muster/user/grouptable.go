@@ -31,6 +31,8 @@ func printGroups(out *output.Printer, groups []tenant.Status) {
 			network = "isolated"
 		} else if g.IsolatedByDefault {
 			network = "isolated by default"
+		} else if g.Nested && g.Isolated != nil { // the isolation of an enclosing group still applies
+			network = "open to parent"
 		}
 		if g.Nested {
 			row = append(row, "inherited", cmp.Or(network, "inherited"), "inherited")

@@ -59,7 +59,9 @@ func TestNestedSettingsStayWithinTheOutermostOnes(t *testing.T) {
 		{admin, "/shop/eu", `{"weight":2}`, "weight: the settings"},
 		{remove, "/shop/eu", "", "<nil>"},
 		{remove, "/shop/eu", "", "has no settings"},
+		{deployer, "/bank/eu", `{"quota":{"cpus":2}}`, "<nil>"},
 		{admin, "/bank/eu", `{"isolated":true}`, "<nil>"},
+		{deployer, "/bank/eu", `{}`, "are not nested"},
 		{admin, "/bank", `{}`, "cannot be nested"},
 	} {
 		if got := fmt.Sprint(send(c.serve, c.id, c.body)); !strings.Contains(got, c.want) {
