@@ -247,6 +247,7 @@ func (f *Feature) ServiceAddresses(id string) marathon.Addresses {
 	out, m := marathon.Addresses{Mesos: dns.ServiceName(id)}, f.Map()
 	if found := diagnose.ListServices(m, netmap.ServiceName(id)).Services; len(found) > 0 && len(m.Nodes) > 0 {
 		out.Name, out.VIP, out.Ports = found[0].Name, found[0].VIP.String(), found[0].Ports
+		out.Clients = describeClients(found[0])
 	}
 
 	for _, n := range m.Nodes {

@@ -1,7 +1,11 @@
 package network
 
 import (
+	"fmt"
+	"strings"
+
 	"muster/node/netmap"
+	"muster/node/network/diagnose"
 	"muster/offers/tenant"
 )
 
@@ -23,4 +27,13 @@ func groupSettings(m *netmap.Map) tenant.Groups {
 		all[id] = s
 	}
 	return all
+}
+
+// describeClients returns marathon.Addresses.Clients for a service of the network map.
+func describeClients(s diagnose.Service) string {
+	allowed := strings.Join(s.AllowFrom, " ")
+	if s.Compose != nil && s.Compose.MembersOnly {
+		return fmt.Sprintf("%s (only the members of %s)", allowed, strings.Join(s.Compose.Networks, ", "))
+	}
+	return allowed
 }

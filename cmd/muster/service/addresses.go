@@ -53,8 +53,8 @@ func networkRows(a *marathon.App, at marathon.Addresses) (rows [][]string) {
 	if a.Locality != "" {
 		rows = append(rows, []string{"locality", "clients reach only the instances of their own " + a.Locality})
 	}
-	if len(a.AllowFrom) > 0 {
-		rows = append(rows, []string{"allow from", strings.Join(a.AllowFrom, " ")})
+	if clients := cmp.Or(at.Clients, strings.Join(a.AllowFrom, " ")); clients != "" { // 0.7.0 does not report Clients
+		rows = append(rows, []string{"allow from", clients})
 	}
 	return rows
 }

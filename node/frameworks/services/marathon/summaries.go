@@ -90,6 +90,9 @@ type Addresses struct {
 	Published []PublishedAddress `json:"published,omitempty"`
 	NoIngress bool               `json:"noIngress,omitempty"` // no node serves the entries of expose
 	Ingress   []string           `json:"ingress,omitempty"`   // the host names of some ingress nodes
+
+	// Clients describes the clients that the network admits. It is empty if that is everyone, unless allowAll is set.
+	Clients string `json:"clients,omitempty"`
 }
 
 // overview handles GET /muster/v1/browse/service?id=ID. It omits the instances, because there may be thousands.
@@ -126,6 +129,9 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 	}
 	if a.info.Addresses != nil {
 		answer.Addresses = a.info.Addresses(answer.ID)
+	}
+	if answer.Addresses.Clients == "" && answer.App.AllowAll {
+		answer.Addresses.Clients = "everyone"
 	}
 	answer.Addresses.Published = published
 	answer.Addresses.NodePorts = NodePorts(answer.App.App)

@@ -8,6 +8,7 @@ type Amounts = Record<string, number>;
 interface Group {
   id: string;
   weight?: number;
+  nested?: boolean;
   quota?: Amounts;
   used: Amounts;
   share?: {
@@ -74,6 +75,8 @@ function Table({ groups }: { groups: Group[] }) {
                     <Meter part={g.share.used} whole={1} label={`${percent(g.share.used)} of the cluster`} />
                     <span aria-hidden="true">{percent(g.share.used)}</span>
                   </span>
+                ) : g.nested ? (
+                  "part of its parent's"
                 ) : (
                   "by role"
                 )}

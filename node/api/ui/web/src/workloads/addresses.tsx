@@ -32,7 +32,7 @@ export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceVi
         <Fact name="Virtual IP">{at?.vip && <code>{at.vip}</code>}</Fact>
         <Fact name="Ports">{at?.ports?.join(", ")}</Fact>
         <Fact name="Mesos-DNS name">{at?.name && <code>{at.mesos}</code>}</Fact>
-        <Fact name="Allowed clients">{a.allowFrom?.join(", ")}</Fact>
+        <Fact name="Allowed clients">{at?.clients ?? a.allowFrom?.join(", ")}</Fact>
       </Facts>
     </Card>
   );

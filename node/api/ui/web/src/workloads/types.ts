@@ -25,6 +25,7 @@ export interface ServiceView extends ServiceRow {
     nodePorts?: string;
     ingress?: string[];
     noIngress?: boolean;
+    clients?: string;
   };
 }
 
