@@ -102,6 +102,23 @@ func (s *Step) Checks() reconcile.Checks { return s.bridge.Checks() }
 // RemoveDockerRules removes the node's rules from Docker's firewall.
 func (s *Step) RemoveDockerRules() error { return s.bridge.RemoveDockerRules() }
 
+// FilterLinkLocal applies a change of egress.Policy.FilterLinkLocal to a running container.
+func (s *Step) FilterLinkLocal(container string, closed bool) error {
+	return s.bridge.UpdateNoLinkLocal(container, closed, func(l bridge.Lease) error {
+		h := s.dirOf(isolate.ID(container))
+		r, err := h.read()
+		if r == nil || !r.Done { // setUp is still writing it
+			return err
+		}
+		for _, j := range r.Joined {
+			if j.Lease != nil {
+				*j.Lease = l
+			}
+		}
+		return h.write(r)
+	})
+}
+
 // leases returns the bridge leases that earlier daemons recorded, and the devices of the containers that are connected.
 func (s *Step) leases() (map[string]bridge.Lease, map[isolate.ID]string, error) {
 	ids, err := s.List()

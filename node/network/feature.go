@@ -65,6 +65,8 @@ type Machine struct {
 	Kernel         Kernel             // the node's addresses, routes and rules; nil unless ClusterNetwork is true
 	Names          *nameserver.Server // nil if this node does not serve DNS
 	Reconciler     *reconcile.Loop    // nil if this daemon does not run containers
+	// FilterLinkLocal closes or opens the link-local addresses to a running container. It may be nil.
+	FilterLinkLocal func(container string, closed bool) error
 	// Detach moves a helper process, such as muster-net, out of the daemon's cgroups. It may be nil.
 	Detach func(pid int) error
 }
@@ -144,6 +146,7 @@ func (f *Feature) Run(ctx context.Context) error {
 	components.Go(func() { f.Local.Save(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
 	components.Go(func() { f.follower.demand.saveLoop(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
 	components.Go(func() { f.trackAgents(ctx) })
+	components.Go(func() { f.followLinkLocalRule(ctx) })
 	if loop := f.cfg.Machine.Reconciler; loop != nil {
 		components.Go(func() { loop.Run(ctx) })
 		components.Go(func() { f.Local.watchMachineAddress(ctx, loop.Verify) }) // updates the hosts files of tasks

@@ -40,6 +40,9 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 	if ok && rules.LimitsEgress(f.Map(), local.Path) && !f.hasClusterAddress(local.Container) {
 		return errNoEgressFilter
 	}
+	if err := f.applyLinkLocalRule(local); err != nil { // the rule may have changed during the image pull
+		return fmt.Errorf("filter link-local addresses: %w", err)
+	}
 	if !ok || f.rules == nil {
 		return nil
 	}

@@ -34,6 +34,7 @@ type Replica struct {
 	whenSecured chan struct{}
 	whenLimited chan struct{}
 	markLimited sync.Once
+	changed     chan struct{}
 
 	mu      sync.Mutex
 	watches map[*watch]struct{}
@@ -48,6 +49,7 @@ var emptySum = Digest(Encode(nil))
 func Open(file string, log *slog.Logger) *Replica {
 	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}, whenSecured: make(chan struct{})}
 	r.whenLimited = make(chan struct{})
+	r.changed = make(chan struct{}, 1)
 	r.table.Store(newTable(Encode(nil)))
 	r.announced.Store(new([]byte))
 	r.loadSecured()
@@ -78,7 +80,14 @@ func (r *Replica) setTable(t *Table) {
 			r.markLimited.Do(func() { close(r.whenLimited) })
 		}
 	}
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
 }
+
+// Changed returns a channel that signals a new table to a single receiver.
+func (r *Replica) Changed() <-chan struct{} { return r.changed }
 
 // WhenDeployerLimited returns a channel that is closed once a deployer is limited to a group.
 func (r *Replica) WhenDeployerLimited() <-chan struct{} { return r.whenLimited }

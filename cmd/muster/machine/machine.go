@@ -177,6 +177,7 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: nodeKernel,
 			SharesNetwork: networkOff != nil && hasSharedNetwork(cfg, log),
 			Names:         server, Reconciler: newReconciler(driver, networks, kernel, log),
+			FilterLinkLocal: networks.FilterLinkLocal,
 			Detach: func(pid int) error {
 				defer refreshCgroups(kernel)
 				return driver.Detach(pid)

@@ -66,19 +66,21 @@ func TestTeamsAndTheirProjectsAreIsolated_Long(t *testing.T) {
 	db, web := service("/shop/production/redis", office, 31000), service("/shop/production/front", office, 31001)
 	web.fields["allowAll"] = true
 	staging, other := service("/shop/staging/web", shop, 31000), service("/other/web", shop, 31001)
-	deploy(db, other)
+	deploy(db, staging, other)
 	reach(other, redis, metadata)
+	reach(staging, metadata)
 
 	add := []string{"user", "add", "ann", "--role", "deployer", "--group", "/shop"}
 	office.AwaitOutput(strings.Join(add, " ")+" --dry-run", e2e.Succeeds, "outside of it from /shop/production/redis")
 	ann := commandAs(t, office, office.AsRoot(add...))
 	other.awaitBlocked(redis)
-	deploy(web, staging)
+	deploy(web)
 	reach(other, front)
 	reach(staging, redis)
 	staging.awaitBlocked(metadata)
 
-	e2e.NoError(t, ann("group", "set", "/shop/production", "--isolated"))
+	office.AwaitOutput("service show /shop/production/redis", e2e.Succeeds, "allow from")
+	e2e.NoError(t, ann("group", "set", "production", "--isolated"))
 	staging.awaitBlocked(redis)
 	staging.awaitBlocked(front)
 	reach(web, redis)
@@ -95,7 +97,8 @@ func TestTeamsAndTheirProjectsAreIsolated_Long(t *testing.T) {
 	office.AsRoot("service", "run", "--wait=false", definitionFile(t, service("/shop/staging/more", shop, 0).definition("1")))
 	office.AwaitOutput("service show /shop/staging/more", e2e.AnyExit, "the quota of group /shop/staging is too small")
 
-	e2e.NoError(t, ann("group", "rm", "/shop/production"))
-	office.AsRoot("group", "set", "/shop", "--isolated=false")
+	e2e.NoError(t, ann("group", "rm", "production"))
+	office.AsRoot("group", "set", "/shop", "--isolated=false", "--allow", "host-network")
 	reach(other, redis)
+	reach(staging, metadata)
 }

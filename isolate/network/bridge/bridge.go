@@ -36,6 +36,8 @@ type Lease struct {
 	Subnet netip.Prefix `json:",omitzero"`
 	// NoLinkLocal keeps the container from connecting to allowlist.LinkLocal, except for DNS queries over IPv4.
 	NoLinkLocal bool `json:",omitempty"`
+	// Updatable lets UpdateNoLinkLocal change the lease. A container that 0.7.0 has started lacks it, and keeps its access.
+	Updatable bool `json:",omitempty"`
 }
 
 // Routed reports whether the container's address is in the cluster network, rather than in the bridge's private subnet.

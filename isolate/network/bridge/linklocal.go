@@ -1,6 +1,8 @@
 package bridge
 
 import (
+	"errors"
+
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
@@ -27,8 +29,24 @@ func (b *Bridge) SetNoLinkLocal(id string, closed bool) Lease {
 		b.rulesWritten = false // the sets still have the elements of the container's previous run
 	}
 	l.NoLinkLocal = closed
+	l.Updatable = true
 	b.leases[id] = l
 	return l
+}
+
+// UpdateNoLinkLocal changes Lease.NoLinkLocal for a connected container. It calls save with the new lease while the
+// container cannot be disconnected.
+func (b *Bridge) UpdateNoLinkLocal(id string, closed bool, save func(Lease) error) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l := b.leases[id]
+	if _, connected := b.attached[id]; !connected || !l.Updatable || l.NoLinkLocal == closed {
+		return nil
+	}
+	l.NoLinkLocal = closed
+	b.leases[id] = l
+	b.rulesWritten = false // after a failure, the checks try again
+	return errors.Join(b.restoreRules(), save(l))
 }
 
 // linkLocalChain covers both the node's own link-local addresses and those of other machines. It drops packets, because

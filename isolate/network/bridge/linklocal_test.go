@@ -2,10 +2,12 @@ package bridge_test
 
 import (
 	"net"
+	"slices"
 	"testing"
 
 	"github.com/vishvananda/netlink"
 
+	"muster/isolate/network/bridge"
 	"muster/isolate/network/netns"
 )
 
@@ -35,7 +37,15 @@ func TestLinkLocalAddressesAreClosedExceptForDNS(t *testing.T) {
 			t.Errorf("%s to %s: got %q, %v", from, to, got, err)
 		}
 	}
+	var saved []bool
+	update := func(id string, closed bool) {
+		h.must(h.UpdateNoLinkLocal(id, closed, func(l bridge.Lease) error {
+			saved = append(saved, l.NoLinkLocal)
+			return nil
+		}))
+	}
 	reconnect(true)
+	update("open", true) // its lease is like one of 0.7.0
 	expect(open, mock+":80", true)
 	expect(team, "10.9.0.2:80", true)
 	expect(team, mock+":53", true)
@@ -43,4 +53,12 @@ func TestLinkLocalAddressesAreClosedExceptForDNS(t *testing.T) {
 
 	reconnect(false)
 	expect(team, mock+":80", true)
+
+	for _, closed := range []bool{false, true, false} {
+		update("team", closed)
+		expect(team, mock+":80", !closed)
+	}
+	if !slices.Equal(saved, []bool{true, false}) {
+		t.Errorf("saved %v, want only the two changes", saved)
+	}
 }
