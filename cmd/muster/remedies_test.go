@@ -78,7 +78,7 @@ func TestRemediesParse(t *testing.T) {
 	// Only the user knows these values, and the name of a FILE.
 	unknown := map[problems.Kind]string{
 		problems.BackupKeyUnusable: "NAME", problems.CheckFailed: "ADDRESS", problems.WebhookFailing: "URL",
-		problems.NodeDown: "TOKEN", problems.NoLeader: "TOKEN",
+		problems.NodeDown: "TOKEN", problems.NoLeader: "TOKEN", problems.GroupVolumeSplit: "NODE",
 		problems.ServiceExceedsImageOwner: "NAME", problems.JobExceedsImageOwner: "NAME",
 	}
 	top := fullRoot()

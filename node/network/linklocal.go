@@ -28,9 +28,11 @@ func (f *Feature) applyLinkLocalRule(t rules.LocalTask) error {
 		return nil
 	}
 	policy := f.Egress(t.Path)
-	closed := policy != nil && policy.FilterLinkLocal
-	if !closed && f.cfg.Users.Stale() { // stale users may lack the deployer
+	if policy == nil { // a team's container gains no access when its last deployer is removed
 		return nil
 	}
-	return f.cfg.Machine.FilterLinkLocal(t.Container, closed)
+	if !policy.FilterLinkLocal && f.cfg.Users.Stale() { // stale users may lack the deployer
+		return nil
+	}
+	return f.cfg.Machine.FilterLinkLocal(t.Container, policy.FilterLinkLocal)
 }
