@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,12 +115,21 @@ func (p *httpProbe) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 	}
 	code, err := p.statusCode(ctx)
 	if err != nil {
-		return nil, err
+		return nil, redactedError{err}
 	}
 	return &mesos.CheckStatusInfo{
 		Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: proto.Uint32(uint32(code))},
 	}, nil
 }
+
+// quotedQuery matches the query of a quoted URL, up to the closing quote.
+var quotedQuery = regexp.MustCompile(`\?(\\.|[^"\\])*`)
+
+// redactedError hides the queries of the quoted URLs in an error. They may hold tokens, and viewers can read the error.
+type redactedError struct{ error }
+
+func (e redactedError) Error() string { return quotedQuery.ReplaceAllString(e.error.Error(), "?xxxxx") }
+func (e redactedError) Unwrap() error { return e.error }
 
 func (p *httpProbe) statusCode(ctx context.Context) (int, error) {
 	if !p.needsHost {
@@ -187,7 +197,7 @@ func get(ctx context.Context, client *http.Client, url string) (int, error) {
 	}
 	defer response.Body.Close()
 	if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
-		return 0, fmt.Errorf("GET %s: read response: %w", url, err)
+		return 0, fmt.Errorf("GET %q: read response: %w", url, err)
 	}
 	return response.StatusCode, nil
 }

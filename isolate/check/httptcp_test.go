@@ -108,6 +108,30 @@ func TestHTTPProbe(t *testing.T) {
 	}
 }
 
+func TestHTTPProbeErrorsHideTheQuery(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/cut", func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Content-Length", "100") })
+	mux.HandleFunc("/moved", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Location", "/%zz?"+r.URL.RawQuery)
+		w.WriteHeader(http.StatusFound)
+	})
+	server := httptest.NewServer(mux)
+	defer server.Close()
+
+	for want, r := range map[string]Request{
+		"connection refused": {Port: closedPort(t), Path: `/h?a="b c"&token=hunter2`},
+		"invalid URL escape": {Port: portOf(t, server), Path: "/%zz?token=hunter2"},
+		"read response":      {Port: portOf(t, server), Path: "/cut?token=hunter2"},
+		"Location header":    {Port: portOf(t, server), Path: "/moved?token=hunter2"},
+	} {
+		r.Scheme = "http"
+		_, err := here().HTTP(r)(t.Context())
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want %q without the token", r.Path, err, want)
+		}
+	}
+}
+
 // statusCodes returns the results of a check and of a health check that send the same request.
 func statusCodes(t *testing.T, r Request) (codes [2]uint32) {
 	t.Helper()
