@@ -23,6 +23,32 @@ func TestTasksAreNamedByTheirFirstWord(t *testing.T) {
 	}
 }
 
+func TestTaskNamesOmitAssignments(t *testing.T) {
+	for want, commands := range map[string][][]string{
+		"sleep": {
+			{"PGPASSWORD=hunter2 sleep 9"},
+			{"PGPASSWORD=a/hunter2", "B=", "/bin/sleep", "9"},
+			{`A='x hunter2' B="x \" hunter2" C=x\ hunter2 sleep 9`},
+			{"A=hunter2; B=$C && sleep 9"},
+		},
+		"task": {
+			{"A=hunter2"},
+			{"A=$(echo hunter2) sleep 9"},
+			{`A="$(echo "x hunter2")" sleep 9`},
+			{"(A=hunter2 sleep 9)"},
+		},
+	} {
+		for _, argv := range commands {
+			if got := (runOptions{shell: true, argv: argv}).taskName(); got != want {
+				t.Errorf("%q: got %q, want %q", argv, got, want)
+			}
+		}
+	}
+	if got := (runOptions{argv: []string{"A=hunter2", "sleep"}}).taskName(); got != "task" {
+		t.Errorf("without a shell: got %q, want task", got)
+	}
+}
+
 func TestImageUserAppliesUnlessUserIsSet(t *testing.T) {
 	for _, user := range []string{"", "root"} {
 		c, err := runOptions{argv: []string{"true"}, user: user, owner: "root"}.command()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -105,6 +106,8 @@ func (o runOptions) taskName() string {
 	switch {
 	case o.name != "":
 		return o.name
+	case len(o.argv) > 0 && o.shell:
+		return taskName(leadingAssignments.ReplaceAllString(strings.Join(o.argv, " "), ""))
 	case len(o.argv) > 0:
 		return taskName(o.argv[0])
 	}
@@ -112,9 +115,18 @@ func (o runOptions) taskName() string {
 	return taskName(image[:strings.IndexAny(image+":", ":@")])
 }
 
-// taskName derives a task name from the first word of a command.
+// leadingAssignments matches the NAME=value words that start a shell command. It stops before one that has a
+// substitution such as $(…), whose end only a shell can find.
+var leadingAssignments = regexp.MustCompile(
+	`^\s*(\w+=('[^']*'|"(\\.|[^"\\({\x60])*"|\\.|[^\s;&|'"\\({\x60])*[\s;&]+)*`)
+
+// taskName derives a task name from the first word of a command. It never uses an assignment, because that may hold a
+// password, and viewers can read the name.
 func taskName(word string) string {
 	word = strings.Fields(word + " task")[0] // word may be a whole shell command line
+	if strings.Contains(word, "=") {
+		return "task"
+	}
 	word = word[strings.LastIndex(word, "/")+1:]
 	name := strings.Map(func(c rune) rune {
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' {
