@@ -214,7 +214,7 @@ func (f *findings) addSingleVoter(s *Snapshot, voter Node, loss tolerance.Loss) 
 	if missing := 3 - len(s.names(func(n Node) bool { return n.MayVote() && n.responds() })); missing > 0 {
 		p.Remedy += ": " + s.addVoters(missing, "")
 	}
-	p.Remedy += "; until then, run `muster cluster snapshot save FILE` regularly"
+	p.Remedy += "; until then, run `muster cluster snapshot save FILE --key KEYFILE` regularly"
 }
 
 func (f *findings) addQuorumAtRisk(s *Snapshot) {
