@@ -17,9 +17,17 @@ func CheckUnambiguous(text string) error {
 	}
 	// Unix cron runs on either day, unless one of the fields starts with an asterisk.
 	restricts := func(field string) bool { return field[0] != '*' && field != "?" }
-	if len(parts) == 5 && restricts(parts[2]) && restricts(parts[4]) {
+	if len(parts) == 5 && restricts(parts[2]) && restricts(parts[4]) && !matchesEveryDay(text) {
 		return fmt.Errorf("cron %q: has both a day of month and a day of week: use one of them, such as MON#1 for the "+
 			"first Monday, or add the years, such as 2000-2199, to require both", text)
 	}
 	return nil
+}
+
+// matchesEveryDay reports whether each of the two day fields matches every day. If only one does, Unix cron runs daily,
+// unlike muster.
+func matchesEveryDay(text string) bool {
+	const allDays, allWeekdays set = 1<<32 - 2, 1<<7 - 1
+	s, err := Parse(text)
+	return err == nil && s.days == allDays && s.weekdays == allWeekdays
 }

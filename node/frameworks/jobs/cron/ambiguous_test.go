@@ -10,6 +10,9 @@ func TestExpressionsThatOtherProgramsReadDifferentlyAreAmbiguous(t *testing.T) {
 	for text, want := range map[string]string{
 		"30 4 1,15 * 5":          "both",
 		"0 9 1-7 * MON":          "both",
+		"0 4 1 * 0-6":            "both", // daily in Unix cron
+		"0 4 1-31 * 1":           "both", // likewise
+		"0 4 1-31 * 1-7":         "<nil>",
 		"0 0 4 * * *":            "seconds",
 		"0 9 13 * FRI 2000-2199": "<nil>",
 		"0 9 */2 * FRI":          "<nil>",
