@@ -195,8 +195,9 @@ func searchRemedy(to string) string {
 	if strings.HasPrefix(to, "s3://") {
 		return "check the server and backup.secret, or correct backup.to; for a first deployment, create the bucket"
 	}
-	return fmt.Sprintf("mount the directory on a node whose host_path_volumes allows it, or correct backup.to; "+
-		"for a first deployment, run `mkdir -p %s` there", to)
+	return fmt.Sprintf("if no node allows the directory, run `muster node settings set backups --node NODE "+
+		"host_path_volumes=%s`, and list the node's other paths too; if it is missing, mount it or correct backup.to, "+
+		"or for a first deployment run `mkdir -p %[1]s` on that node", to)
 }
 
 // refuseForSearch reports whether a service must not create volumes yet, and records why.

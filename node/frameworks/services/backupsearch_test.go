@@ -172,6 +172,9 @@ func TestUnreadableStoreFailsTheDeployment(t *testing.T) {
 		if v := verdict(); !strings.Contains(v.Cause, "no such directory") || !strings.Contains(v.Remedy, "mkdir -p /") {
 			t.Errorf("permanent: %v: got %+v", permanent, v)
 		}
+		if v := verdict(); !strings.Contains(v.Remedy, "settings set backups --node NODE host_path_volumes=/") {
+			t.Errorf("permanent: %v: the remedy does not name the setting: %s", permanent, v.Remedy)
+		}
 
 		_, err := w.s.Deploy(w.now, Update{Services: Change{"/db": new(*w.s.App("/db"))}, Force: true})
 		w.must(err)
