@@ -122,6 +122,9 @@ func TestDeployerPlansTheComposeFixtures(t *testing.T) {
 		// A group may use only its own and top-level pushed images, so the stand-ins get top-level names.
 		file := filepath.Join(t.TempDir(), filepath.Base(dir), "compose.yaml")
 		e2e.NoError(t, os.CopyFS(filepath.Dir(file), os.DirFS(dir)))
+		if filepath.Base(dir) == "etcd-tls" { // its script creates the certificates that it mounts
+			e2e.NoError(t, os.Mkdir(filepath.Join(filepath.Dir(file), "tls"), 0o755))
+		}
 		text, err := os.ReadFile(file)
 		e2e.NoError(t, err)
 		text = []byte(strings.ReplaceAll(string(text), "image: catalogue/", "image: "))

@@ -3,6 +3,7 @@ package compose
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ func TestComposeAppliesCPUSetSeccompAndEmptyBinds_Long(t *testing.T) {
 	own, err := os.ReadFile("/proc/self/status")
 	e2e.NoError(t, err)
 	cpu := regexp.MustCompile(`Cpus_allowed_list:\s*(\d+)`).FindStringSubmatch(string(own))[1] // CPU 0 may be excluded
+	e2e.NoError(t, os.Mkdir(filepath.Join(filepath.Dir(p.File), "none"), 0o755))
 	p.Up(`web: {<<: *box, cpuset: "`+cpu+`", security_opt: ["seccomp:unconfined"], pull_policy: every_1s,
   volumes: ["./data:/d", "./none:/d/e:ro"]}`, "")
 	const status = "grep -E '^(Seccomp|Cpus_allowed_list):' /proc/self/status"

@@ -1,6 +1,10 @@
 package definition
 
-import "math"
+import (
+	"math"
+
+	"muster/offers/extension/composelabel"
+)
 
 // Restart policies. Without a policy, every instance that exits is restarted, as in Marathon.
 const (
@@ -17,7 +21,13 @@ func (a *App) RestartsAfterExit(failed bool) bool {
 // RunsOnce reports whether a command is repeated neither after its exit nor after the loss or reboot of its node, like
 // that of a Docker container with the restart policy "no".
 func (a *App) RunsOnce() bool {
-	return a.RestartPolicy == RestartNever && a.UnreachableStrategy.Disabled
+	if a.RestartPolicy != RestartNever || !a.UnreachableStrategy.Disabled {
+		return false
+	}
+	if a.IsResident() || a.IsGlobal() { // these always have that strategy, so it does not show the user's intent
+		return a.Labels[composelabel.RunsOnce] == "true"
+	}
+	return true
 }
 
 func (a *App) validateRestartPolicy(v *violations) {

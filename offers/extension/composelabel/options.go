@@ -19,6 +19,7 @@ const (
 	DependsOn   = "muster.compose.depends-on" // comma-separated IDs of services
 
 	DockerRestrictions = "muster.compose.docker-restrictions" // "true" or absent; 0.7.0 neither sets nor reads it
+	RunsOnce           = "muster.compose.runs-once"           // likewise; see definition.App.RunsOnce
 
 	PostStart = "muster.compose.post_start" // hooks as JSON, with their environment variables
 	PreStop   = "muster.compose.pre_stop"   // likewise

@@ -15,6 +15,8 @@ type User struct {
 	Scopes    map[string]Scope    // from its label, by directory name
 	Node      string              // to which it is pinned
 
+	WritableConfigs []string // mount points of the configs of which each container has a writable copy
+
 	Stopped bool // by `down`
 	Several bool // it may have more than one instance
 	Global  bool

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -73,6 +72,8 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	case missing && looksLikeFile(relative) && looksLikeFile(m.target):
 		s.failAt("volumes", "the file %s does not exist: create it, or remove its mount at %s", source, m.target)
 		return
+	case missing:
+		m.missingPath = source
 	case !hasFiles:
 		m.hasSubdirs = slices.ContainsFunc(content, func(f catalog.File) bool {
 			return f.Dir && path.Clean(f.Path) != "." || strings.Contains(f.Path, "/")
@@ -110,15 +111,37 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 	case err != nil:
 		s.failAt("volumes", "cannot ship %s: %v; it has to be a config, because %s", m.source.Name, err, reason)
 	case !m.readOnly:
-		s.failAt("volumes", "each container would get a temporary copy of %s, and lose its changes, because %s",
-			m.source.Name, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
+		m.readOnly = true // each container would write to its own copy, and lose its changes
+		s.reportReadOnly(m, config)
 	}
 	s.mounts = append(s.mounts, m)
+}
+
+// reportReadOnly reports a writable bind mount that has to be a config. It fails if the new definition would delete data
+// that the containers have written, which is possible only if 0.7.0 has deployed them.
+func (s *service) reportReadOnly(m mount, config Item) {
+	deployed := s.Storage.Users[s.ID]
+	hasWritableCopies := slices.Contains(deployed.WritableConfigs, m.target) && !deployed.Stopped
+	if hasWritableCopies && !onlyStaticFiles(config.local, config.Content) {
+		s.failAt("volumes", "the containers have temporary copies of %s, whose changes an update would delete: "+
+			"copy those out with `muster compose cp`, and then add :ro or use a named volume", m.source.Name)
+		return
+	}
+
+	reason := s.whyNotImported(config.Name)
+	if !s.global && s.copiesPerReplica(config.local) { // `down` and `up` would not help
+		reason = "the service has several replicas: add :ro, or use a named volume for data"
+	}
+	s.warnAt("volumes", "%s is mounted read-only, because %s", m.source.Name, reason)
 }
 
 // addEmptyBind mounts an empty directory of the sandbox for a bind mount that has no files and no writer. Unlike a
 // volume, it does not tie the service to a node.
 func (s *service) addEmptyBind(m mount) {
+	if m.missingPath != "" && !s.hasInactiveWriter(m) { // nothing would ever fill the directory
+		s.failAt("volumes", "%s does not exist: create it, or remove its mount at %s", m.missingPath, m.target)
+		return
+	}
 	if s.nestsReadOnly(m) {
 		s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
 		return
@@ -148,8 +171,9 @@ func (s *service) nestsReadOnly(m mount) bool {
 	return slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(target, m.target+"/") })
 }
 
-// fileName matches the names of configuration files, scripts and certificates. Any other missing path becomes a
-// directory, as in Docker. It leaves out extensions that also end the names of projects, as in acme.sh and wiki.js.
+// fileName matches the names of configuration files, scripts and certificates. Any other missing path that a service
+// writes becomes a directory, as in Docker. It leaves out extensions that also end the names of projects, as in acme.sh
+// and wiki.js.
 var fileName = regexp.MustCompile(`([^/]\.(cfg|cnf|conf|crt|css|html|ini|json|key|lua|pem|php|properties|rb|sql|` +
 	`template|toml|txt|xml|ya?ml)|\.env|\.htaccess|\.htpasswd|(Caddy|Core|Docker|Gem|Make|Proc)file)$`)
 

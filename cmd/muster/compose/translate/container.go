@@ -2,7 +2,10 @@ package translate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,9 +148,10 @@ func (s *service) takeSecurityOptions() {
 		case value == "unconfined" && (name == "apparmor" || s.docker.Privileged), name == "label" && value == "disable":
 		case name == "seccomp" && value == "unconfined":
 			s.disableSeccomp(option)
+		case name == "apparmor" && value == "docker-default": // the same as omitting the option
 		case name == "apparmor":
 			s.failAt("security_opt", "%q is not supported: remove it to run under muster's AppArmor profile", option)
-		case name == "seccomp" && value == "builtin":
+		case name == "seccomp" && s.isDefaultSeccomp(value):
 		case name == "seccomp":
 			s.failAt("security_opt", "%q is not supported: remove it to run under the node's seccomp profile", option)
 		case value == "unconfined":
@@ -159,6 +163,15 @@ func (s *service) takeSecurityOptions() {
 	if newPrivileges && !s.docker.Privileged {
 		s.parameter("security-opt", "no-new-privileges=false")
 	}
+}
+
+// isDefaultSeccomp reports whether the value of the option seccomp names the default profile, and not a file.
+func (s *service) isDefaultSeccomp(value string) bool {
+	if value != "default" {
+		return value == "builtin"
+	}
+	_, err := s.Read(filepath.Join(s.Project.WorkingDir, value))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // unconfinedLabel keeps a unit's seccomp filter disabled, so that a new or unreachable node does not cause a restart.

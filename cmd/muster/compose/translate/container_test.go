@@ -58,8 +58,8 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 		`cpuset: "0-1", pull_policy: daily`:        {"{key:cpuset-cpus,value:0-1}", "!warning"},
 		`pull_policy: always`:                      {"!forcePullImage:true", "!warning"},
 		`cpuset: "1-0"`:                            {"error services.web.cpuset"},
-		`volumes: ["./missing:/a:ro", /a/b]`:       {"/a is not mounted"},
-		`volumes: ["/s:/a:ro", "./no:/a/b:ro"]`:    {"/a/b is not mounted"},
+		`volumes: ["./data:/a:ro", /a/b]`:          {"/a is not mounted"},
+		`volumes: ["/s:/a:ro", "./data:/a/b:ro"]`:  {"/a/b is not mounted"},
 		`privileged: true`:                         {"!" + setuid},
 		`restart: "on-failure:3"`:                  {"maxRestarts:3", "!warning"},
 		`restart: "on-failure:x"`:                  {"error services.web.restart"},
@@ -161,12 +161,12 @@ func translateWith(t *testing.T, file string, edit func(*Input)) string {
 
 func TestEmptyBindNeedsNoMountPointInReadOnlyDirectory(t *testing.T) {
 	for _, keys := range []string{
-		`volumes: ["./missing:/run/secrets:ro"], secrets: [s]`,
-		`volumes: ["./missing:/run/secrets:ro"], secrets: [{source: s}]`,
-		`volumes: ["./missing:/a:ro"], configs: [{source: c, target: /a/c}]`,
-		`volumes: ["./missing:/a:ro"], tmpfs: ["/a/b:size=1m"]`,
-		`volumes: ["./missing:/a:ro", {type: tmpfs, target: /a/b}]`,
-		`volumes: ["./html:/a:ro", "./missing:/a/b:ro"]`,
+		`volumes: ["./data:/run/secrets:ro"], secrets: [s]`,
+		`volumes: ["./data:/run/secrets:ro"], secrets: [{source: s}]`,
+		`volumes: ["./data:/a:ro"], configs: [{source: c, target: /a/c}]`,
+		`volumes: ["./data:/a:ro"], tmpfs: ["/a/b:size=1m"]`,
+		`volumes: ["./data:/a:ro", {type: tmpfs, target: /a/b}]`,
+		`volumes: ["./html:/a:ro", "./data:/a/b:ro"]`,
 	} {
 		got := translateWith(t, "services: {web: {image: app, "+keys+"}}\n"+
 			"secrets: {s: {external: true}}\nconfigs: {c: {content: x}}", func(*Input) {})

@@ -15,6 +15,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/offers/extension/composelabel"
 	"muster/offers/extension/nodearch"
+	"muster/offers/extension/pool"
 )
 
 // Docker reserves nothing for a container. muster has to reserve something, so it reserves little and sets no limit.
@@ -84,10 +85,10 @@ func (s *service) takePlacement() {
 		case strings.EqualFold(m[1], "node.platform.arch"):
 			s.constrainArchitecture(m[2], m[3])
 		case m[1] == "node.role":
-			s.failAt(key, "%q is not supported, because muster has no managers: remove it, or select nodes with "+
-				"node.hostname or node.labels.NAME", text)
+			s.constrainRole(m[2], m[3])
 		case nodeField(m[1]) == "":
-			s.failAt(key, "%q is not supported: use node.hostname, node.labels.NAME or node.platform.arch", text)
+			s.failAt(key, "%q is not supported: use node.hostname, node.role, node.labels.NAME or "+
+				"node.platform.arch", text)
 		case m[2] == "==":
 			s.Constraints = append(s.Constraints, definition.Constraint{nodeField(m[1]), "IS", m[3]})
 		default:
@@ -105,6 +106,19 @@ func (s *service) takePlacement() {
 	}
 	if n := take(&p.MaxReplicas); n > 0 && !s.global {
 		s.Constraints = append(s.Constraints, definition.Constraint{"hostname", "MAX_PER", strconv.FormatUint(n, 10)})
+	}
+}
+
+// constrainRole translates a constraint on node.role. The managers are the nodes that may vote.
+func (s *service) constrainRole(operator, value string) {
+	isWorker := strings.EqualFold(value, "worker")
+	switch {
+	case !isWorker && !strings.EqualFold(value, "manager"):
+		s.failAt("deploy.placement.constraints", "got the node.role %q, expected manager or worker", value)
+	case isWorker == (operator == "=="):
+		s.Constraints = append(s.Constraints, definition.Constraint{pool.RoleAttribute, "IS", "worker"})
+	default:
+		s.Constraints = append(s.Constraints, definition.Constraint{pool.RoleAttribute, "UNLIKE", "worker"})
 	}
 }
 
@@ -215,6 +229,9 @@ func (s *service) takeRestartPolicy() {
 	case "no", "false":
 		// An instance on an unreachable node may have exited, so a replacement could be a second run.
 		s.fields["restartPolicy"], s.fields["unreachableStrategy"] = definition.RestartNever, "disabled"
+		if s.global || s.persistent() || len(s.extraVolumes()) > 0 {
+			s.labels[composelabel.RunsOnce] = "true"
+		}
 	case "on-failure":
 		s.fields["restartPolicy"] = definition.RestartOnFailure
 	case "":

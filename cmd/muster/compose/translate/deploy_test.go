@@ -35,3 +35,32 @@ func TestImageDeclaresServerOnlyForItsOwnCommand(t *testing.T) {
 		expect(t, c.keys, got, []string{c.want})
 	}
 }
+
+func TestOnlyExplicitRestartNoStaysExitedAfterReboot(t *testing.T) {
+	for keys, want := range map[string]bool{
+		``:                                      false,
+		`volumes: [/v]`:                         false,
+		`restart: "no"`:                         true,
+		`restart: "no", volumes: [/v]`:          true,
+		`restart: "no", deploy: {mode: global}`: true,
+	} {
+		p, _ := translateWeb(t, keys, nil)
+		a, err := parseService(p.Units[0].Definition)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := a.RunsOnce(); got != want {
+			t.Errorf("%s: RunsOnce() = %v, want %v", keys, got, want)
+		}
+	}
+}
+
+func TestOneOffWithPersistentVolumeRunsOnce(t *testing.T) {
+	p, _ := translateWeb(t, "volumes: [/v]", nil)
+	for _, id := range []string{webID, webID + "-run"} {
+		a, err := parseService(p.Units[0].OneOff(OneOff{ID: id}).Definition)
+		if err != nil || !a.RunsOnce() {
+			t.Errorf("%s would run again after a reboot: %v", id, err)
+		}
+	}
+}

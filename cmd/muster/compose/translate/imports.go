@@ -43,7 +43,12 @@ func (s *service) copiesPerReplica(source string) bool {
 	if err != nil || OnlyPlaceholders(content) {
 		return false
 	}
-	return s.needsSeveralNodes() || !slices.ContainsFunc(content, func(f catalog.File) bool {
+	return s.needsSeveralNodes() || onlyStaticFiles(source, content)
+}
+
+// onlyStaticFiles reports whether the source of a bind mount has only files that containers rarely write.
+func onlyStaticFiles(source string, content catalog.Content) bool {
+	return !slices.ContainsFunc(content, func(f catalog.File) bool {
 		return !f.Dir && !staticFileName.MatchString(filepath.Join(source, f.Path))
 	})
 }
@@ -70,11 +75,28 @@ func (s *service) hasSpreadConstraint() bool {
 
 // isWritten reports whether a bind mount overlaps one whose writes have to be kept.
 func (t *translator) isWritten(m mount) bool {
-	return slices.ContainsFunc(t.writableBinds, func(other storage.Source) bool {
-		_, inside := bindBelow(m.source, other)
-		_, around := bindBelow(other, m.source)
-		return other == m.source || inside || around
-	})
+	return slices.ContainsFunc(t.writableBinds, func(other storage.Source) bool { return overlap(m.source, other) })
+}
+
+// hasInactiveWriter reports whether a service in an inactive profile can write to the source of a bind mount.
+func (t *translator) hasInactiveWriter(m mount) bool {
+	for _, other := range t.Project.DisabledServices {
+		for _, v := range other.Volumes {
+			relative, _ := t.localPath(v.Source)
+			source := storage.Source{Kind: storage.Bind, Name: relative}
+			if v.Type == types.VolumeTypeBind && !v.ReadOnly && overlap(m.source, source) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// overlap reports whether the sources of two bind mounts are the same, or one contains the other.
+func overlap(a, b storage.Source) bool {
+	_, inside := bindBelow(a, b)
+	_, around := bindBelow(b, a)
+	return a == b || inside || around
 }
 
 // whyNotImported returns why local files have to be the given config, and the remedy. It returns "" if they can be a
@@ -86,7 +108,7 @@ func (s *service) whyNotImported(config string) string {
 		return "the service is global: add :ro, or use a named volume for data"
 	case slices.Contains(items, string(catalog.Config)+":"+config) && !s.Storage.Users[s.ID].Stopped:
 		// A new definition would restart the container, and thereby delete its changes.
-		return "it was deployed that way: add :ro, or copy the changes out and run `down` and `up` to get a volume"
+		return "it was deployed that way: add :ro, or copy any changes out and run `down` and `up` to get a volume"
 	}
 	return ""
 }

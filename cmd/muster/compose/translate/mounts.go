@@ -28,7 +28,8 @@ type mount struct {
 	noCopy  bool
 	anyNode bool // hostPath does not pin the service to a node
 
-	hasSubdirs bool // the local directory has no files, but contains directories
+	hasSubdirs  bool   // the local directory has no files, but contains directories
+	missingPath string // the local source, if it does not exist
 }
 
 func (m mount) anonymous() bool { return m.volume == nil && m.config == "" && m.hostPath == "" }
@@ -51,7 +52,7 @@ func (s *service) takeMounts() {
 				types.PropagationRSlave, types.PropagationSlave) // the node's mounts always reach the container
 		}
 		switch {
-		case reservedTarget(m.target) && m.target != "/" && path.Clean(source) == m.target:
+		case reservedTarget(m.target) && hasOwnEquivalent(path.Clean(source), m.target):
 			s.warnAt("volumes", "%s is not mounted: the container has its own /proc, /sys and /dev", m.target)
 		case reservedTarget(m.target): // the mount would have stored data or hidden a path
 			s.failAt("volumes", "nothing can be mounted on /, or in /proc, /sys and /dev: remove the mount at %s, "+
@@ -75,6 +76,12 @@ func (s *service) takeMounts() {
 func reservedTarget(target string) bool {
 	top := strings.Split(target, "/")[1]
 	return slices.Contains([]string{"", "proc", "sys", "dev"}, top) && target != "/dev/shm"
+}
+
+// hasOwnEquivalent reports whether a container's own path at a reserved target serves the purpose of the node's source.
+// Since Linux 5.6, /dev/random does not block once the kernel's generator is seeded.
+func hasOwnEquivalent(source, target string) bool {
+	return (source == target && target != "/") || (source == "/dev/urandom" && target == "/dev/random")
 }
 
 func (s *service) takeTmpfsMount(m mount, t *types.ServiceVolumeTmpfs) {
@@ -208,6 +215,8 @@ func UserOf(id string, labels map[string]string, volumes []definition.Volume) st
 			u.Mounts[v.ContainerPath] = storage.Location{Path: v.GroupVolume}
 		case strings.HasPrefix(v.HostPath, storage.AnonymousPrefix):
 			u.Temporary = append(u.Temporary, v.ContainerPath)
+		case v.Config != "" && v.Mode == "RW":
+			u.WritableConfigs = append(u.WritableConfigs, v.ContainerPath)
 		}
 	}
 	return u

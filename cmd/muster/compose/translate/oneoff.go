@@ -8,6 +8,7 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/isolate/session"
 	"muster/node/frameworks/definition"
+	"muster/offers/extension/composelabel"
 )
 
 // OneOff describes how the container of `muster compose run` differs from its service.
@@ -82,6 +83,8 @@ func (u *Unit) OneOff(o OneOff) *Unit {
 	if o.ID != u.ID {
 		deleteFields(d, "backup standby")
 		useTemporaryVolumes(object(d, "container"))
+	} else { // it keeps the service's persistent volume
+		object(d, "labels")[composelabel.RunsOnce] = "true"
 	}
 	o.override(d, one.dockerFields())
 	return one

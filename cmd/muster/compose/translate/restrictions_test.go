@@ -11,7 +11,7 @@ import (
 
 func TestRestrictionsAreHonoredOrRejected(t *testing.T) {
 	for keys, want := range map[string][]string{
-		`blkio_config: {weight: 10}`:           {"error services.web.blkio_config"},
+		`blkio_config: {weight: 10}`:           {"warning services.web.blkio_config.weight", "!error"},
 		`storage_opt: {size: 1G}`:              {"error services.web.storage_opt"},
 		`cap_drop: [NET_RAWW]`:                 {"error services.web.cap_drop"},
 		`cap_add: [NET_RAWW]`:                  {"warning services.web.cap_add", "!error"},
@@ -21,6 +21,16 @@ func TestRestrictionsAreHonoredOrRejected(t *testing.T) {
 		`volumes: ["/dev/null:/proc/cmdline"]`: {"error services.web.volumes"},
 		`volumes: ["./data:/dev/data"]`:        {"error services.web.volumes"},
 		`volumes: ["/sys:/sys:ro"]`:            {"/sys is not mounted", "!error"},
+
+		`volumes: ["/dev/urandom:/dev/random:ro"]`:                       {"/dev/random is not mounted", "!error"},
+		`security_opt: [apparmor=docker-default, "seccomp:default"]`:     {"!warning", "!error"},
+		`blkio_config: {weight_device: [{path: /dev/sda, weight: 10}]}`:  {"warning services.web.blkio_config", "!error"},
+		`blkio_config: {device_read_bps: [{path: /dev/sda, rate: 1mb}]}`: {"error services.web.blkio_config"},
+
+		`deploy: {placement: {constraints: [node.role == worker]}}`:  {"[muster.node_role,IS,worker]"},
+		`deploy: {placement: {constraints: [node.role != manager]}}`: {"[muster.node_role,IS,worker]"},
+		`deploy: {placement: {constraints: [node.role != Worker]}}`:  {"[muster.node_role,UNLIKE,worker]"},
+		`deploy: {placement: {constraints: [node.role == leader]}}`:  {"error services.web.deploy.placement"},
 
 		`privileged: true, security_opt: [no-new-privileges]`: {"error services.web.security_opt"},
 		`volumes: [{type: bind, source: /srv, target: /srv, bind: {recursive: disabled}}]`: {
@@ -33,6 +43,13 @@ func TestRestrictionsAreHonoredOrRejected(t *testing.T) {
 	if !p.Units[0].NeverPulls {
 		t.Error("pull_policy never was dropped")
 	}
+}
+
+func TestSeccompProfileInFileNamedDefaultIsRejected(t *testing.T) {
+	localFiles["/project/default"] = catalog.Value([]byte("{}"))
+	defer delete(localFiles, "/project/default")
+	_, got := translateWeb(t, "security_opt: [seccomp=default]", nil)
+	expect(t, "seccomp=default", got, []string{"error services.web.security_opt"})
 }
 
 func TestRestrictiveDriverOptionsAreRejected(t *testing.T) {

@@ -16,6 +16,7 @@ const (
 	noOptions   = "a request for GPUs has no driver options"
 	notStored   = "labels are stored only for services"
 	useIngress  = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
+	noIOWeights = "disk I/O has no weights"
 	noHooks     = "hooks do not run in jobs, so put it into the command"
 )
 
@@ -23,6 +24,8 @@ const (
 // key is an error. A key here also covers the keys below it. Names and indexes are omitted from the paths.
 var harmless = map[string]string{
 	"services.attach":                       "`muster compose up` prints no logs",
+	"services.blkio_config.weight":          noIOWeights,
+	"services.blkio_config.weight_device":   noIOWeights,
 	"services.build":                        notBuilt,
 	"services.cgroup":                       "each container has its own cgroup namespace",
 	"services.cgroup_parent":                "the node setting cgroups_root chooses the parent",
