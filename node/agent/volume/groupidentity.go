@@ -52,6 +52,11 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 	if !filepath.IsLocal(mount) || path.Clean(mount) != mount || !strings.HasPrefix(mount, "_") {
 		return fmt.Errorf("%w: %q is not the name of a group volume", ErrLocation, mount)
 	}
+
+	// A reader that overtook a writer would mark the writer's new volume as a placeholder.
+	s.preparing.Lock()
+	defer s.preparing.Unlock()
+
 	at := groupLocation(mount)
 	_, recorded := s.groupRecord(s.groupKey(at))
 	err := s.compareGroupVolume(at, used)
@@ -76,20 +81,47 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 	return s.recordGroupVolume(at)
 }
 
+// isPlaceholder reports whether VisitGroupVolume has created a volume that no service has written to. 0.7.0 also marked
+// volumes whose first writer and first reader started concurrently, so its marks apply only to volumes without files.
 func (s *Store) isPlaceholder(at Location) bool {
+	key := s.groupKey(at)
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.records.Placeholders[s.groupKey(at)]
+	marked, certain := s.records.Placeholders[key], s.records.Certain[key]
+	s.mu.Unlock()
+	if !marked || certain {
+		return marked
+	}
+	found, err := s.hasFiles(at)
+	return err != nil || !found // an unreadable volume keeps its mark
+}
+
+// hasFiles reports whether a group volume contains anything but directories, which a mount may have created.
+func (s *Store) hasFiles(at Location) (found bool, _ error) {
+	v, err := s.lookupGroupVolume(at)
+	if err != nil {
+		return false, err
+	}
+	err = fs.WalkDir(os.DirFS(v.Dir), ".", func(_ string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		found = true
+		return fs.SkipAll
+	})
+	return found, err
 }
 
 func (s *Store) setPlaceholder(at Location, placeholder bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := s.groupKey(at)
-	if s.dirty = s.dirty || s.records.Placeholders[key] != placeholder; placeholder {
+	s.dirty = s.dirty || s.records.Placeholders[key] != placeholder
+	if placeholder {
 		s.records.Placeholders[key] = true
+		s.records.Certain[key] = true
 	} else {
 		delete(s.records.Placeholders, key)
+		delete(s.records.Certain, key)
 	}
 }
 
@@ -171,6 +203,7 @@ func (s *Store) resetGroupRecords(at Location) {
 		if Within(key, s.groupKey(at)) {
 			s.records.Groups[key] = lineage.Record{}
 			delete(s.records.Placeholders, key)
+			delete(s.records.Certain, key)
 		}
 	}
 	s.mu.Unlock()

@@ -2,7 +2,9 @@ package volume
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"muster/isolate/volume/lineage"
@@ -82,4 +84,34 @@ func TestPlaceholderDoesNotReplaceUsedGroupVolume(t *testing.T) {
 			t.Errorf("after %s: %v", name, err)
 		}
 	}
+}
+
+func TestConcurrentReaderDoesNotMarkAWritersVolumeAsPlaceholder(t *testing.T) {
+	s := newMachine(t).boot()
+	for n := range 50 {
+		mount := fmt.Sprint("_shop/files", n)
+		visited := make(chan error)
+		go func() { visited <- s.VisitGroupVolume(mount) }()
+		must(t, errors.Join(s.UseGroupVolume(mount, false), <-visited))
+		must(t, s.UseGroupVolume(mount, true))
+	}
+}
+
+func TestPlaceholderOfRelease070AppliesOnlyWithoutFiles(t *testing.T) {
+	const mount = "_shop/files"
+	m := newMachine(t)
+	s := m.boot()
+	must(t, s.VisitGroupVolume(mount))
+	dir := filepath.Join(s.GroupDir("/shop"), "files", "sub")
+	must(t, os.Mkdir(dir, 0o755))
+	must(t, os.WriteFile(filepath.Join(dir, "report"), nil, 0o644)) // as a job does
+	wantError(t, m.boot().UseGroupVolume(mount, true), "created this copy empty")
+
+	clear(s.records.Certain)
+	s.dirty = true
+	must(t, errors.Join(s.save(), os.Remove(filepath.Join(dir, "report"))))
+	wantError(t, m.boot().UseGroupVolume(mount, true), "created this copy empty")
+
+	must(t, os.WriteFile(filepath.Join(dir, "data"), nil, 0o644))
+	must(t, m.boot().UseGroupVolume(mount, true))
 }

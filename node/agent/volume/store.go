@@ -54,6 +54,7 @@ type Store struct {
 	saving   sync.Mutex // serializes writes of RecordsFile
 
 	arranging sync.Mutex // serializes the changes to copies of group volumes
+	preparing sync.Mutex // serializes prepareGroupVolume; taken after arranging
 
 	mu      sync.Mutex        // guards the fields below; never held during I/O
 	volumes map[string]*entry // volumes by directory
@@ -73,6 +74,8 @@ type records struct {
 	BinSuffix string `json:"bin_suffix"`
 	// Placeholders has the keys of the group volumes that VisitGroupVolume has created, and no service has written to.
 	Placeholders map[string]bool `json:"placeholders,omitempty"`
+	// Certain has the keys of the Placeholders that were not recorded by 0.7.0. See isPlaceholder.
+	Certain map[string]bool `json:"certain_placeholders,omitempty"`
 }
 
 type entry struct {
@@ -101,11 +104,12 @@ func Open(cfg Config) (*Store, error) {
 		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{},
 		records: records{
 			Volumes: map[string]identity{}, Histories: map[string]lineage.Record{}, Disks: map[string]string{},
-			Groups: map[string]lineage.Record{}, Placeholders: map[string]bool{},
+			Groups: map[string]lineage.Record{}, Placeholders: map[string]bool{}, Certain: map[string]bool{},
 		},
 	}
 	maps.Copy(s.records.Groups, saved.Groups)
 	maps.Copy(s.records.Placeholders, saved.Placeholders)
+	maps.Copy(s.records.Certain, saved.Certain)
 	s.Trash = trash.New(cfg.Log)
 	s.records.BinSuffix, s.dirty = cmp.Or(saved.BinSuffix, rand.Text()), saved.BinSuffix == ""
 	for _, v := range cfg.Volumes {
@@ -181,6 +185,7 @@ func (s *Store) save() error {
 	snapshot := records{
 		maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Groups),
 		maps.Clone(s.records.Disks), s.records.BinSuffix, maps.Clone(s.records.Placeholders),
+		maps.Clone(s.records.Certain),
 	}
 	s.dirty = false
 	s.mu.Unlock()
