@@ -46,6 +46,8 @@ type Volume struct {
 	InUse      bool   `json:"in_use,omitempty"`
 	WholeDisk  bool   `json:"whole_disk,omitempty"`
 	Problem    string `json:"problem,omitempty"` // why the volume is unavailable
+	// Placeholder marks a group volume without files that exists only because readers have mounted it on the node.
+	Placeholder bool `json:"placeholder,omitempty"`
 	// Directories are the top-level directories of a service's volume. They are listed only with directories=true.
 	Directories []string `json:"directories,omitempty"`
 }

@@ -91,7 +91,7 @@ func (s *Server) listInstalled(ctx context.Context) (listed, unnamed []wire.Shel
 		}
 		if v.CopyID == "" {
 			v.Installed = at
-			if !isEmptyVolume(v) {
+			if !isEmptyVolume(v) && !store.IsEmptyPlaceholder(at) {
 				unnamed = append(unnamed, wire.ShelvedCopy{
 					ID: store.CopyPrefix(at), Generation: v.History.Generation, Installed: true,
 				})

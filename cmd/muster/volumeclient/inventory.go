@@ -3,6 +3,7 @@ package volumeclient
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -80,7 +81,19 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 			out.Unreachable = append(out.Unreachable, apitypes.UnreachableNode{Node: n.Node, Reason: problem})
 		}
 	}
+	out.omitPlaceholders()
 	return out, err
+}
+
+// omitPlaceholders removes the empty directories that readers have created for a volume that is on another node.
+func (all *inventory) omitPlaceholders() {
+	withCopy := map[string]bool{}
+	for _, v := range all.Volumes {
+		if v.Kind == apitypes.GroupVolume && !v.Placeholder && !v.trashed() {
+			withCopy[v.ownerID()] = true
+		}
+	}
+	all.Volumes = slices.DeleteFunc(all.Volumes, func(v Stored) bool { return v.Placeholder && withCopy[v.ownerID()] })
 }
 
 func (all inventory) where(keep func(Stored) bool) (found []Stored) {

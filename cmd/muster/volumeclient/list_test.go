@@ -39,3 +39,15 @@ func TestCopyOfGroupVolumeIsNamedByItsPath(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestPlaceholderIsOmittedOnlyIfItsVolumeIsElsewhere(t *testing.T) {
+	volume := func(name, node string, placeholder bool) Stored {
+		v := apitypes.Volume{Kind: apitypes.GroupVolume, Owner: "/shop", ID: name, Placeholder: placeholder}
+		return Stored{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: node}
+	}
+	all := inventory{Volumes: []Stored{volume("logs", "a", true), volume("logs", "b", false), volume("new", "c", true)}}
+	all.omitPlaceholders()
+	if len(all.Volumes) != 2 || all.Volumes[0].Node != "b" || all.Volumes[1].Node != "c" {
+		t.Errorf("got %v, want the volumes on b and c", all.Volumes)
+	}
+}

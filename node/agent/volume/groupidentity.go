@@ -209,3 +209,13 @@ func (s *Store) resetGroupRecords(at Location) {
 	s.mu.Unlock()
 	s.saveOrWarn()
 }
+
+// IsEmptyPlaceholder reports whether a group volume exists only because readers have mounted it on this node.
+func (s *Store) IsEmptyPlaceholder(at Location) bool {
+	v, err := s.lookupGroupVolume(at)
+	if err != nil || v.CopyID != "" || !s.isPlaceholder(at) {
+		return false
+	}
+	found, err := s.hasFiles(at)
+	return err == nil && !found
+}

@@ -115,3 +115,16 @@ func TestPlaceholderOfRelease070AppliesOnlyWithoutFiles(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "data"), nil, 0o644))
 	must(t, m.boot().UseGroupVolume(mount, true))
 }
+
+func TestDirectoriesOfAReaderAreAnEmptyPlaceholder(t *testing.T) {
+	s := newMachine(t).boot()
+	at, dir := groupLocation("_shop/files"), filepath.Join(s.GroupDir("/shop"), "files", "sub")
+	must(t, errors.Join(s.VisitGroupVolume("_shop/files/sub"), os.MkdirAll(dir, 0o755)))
+	if !s.IsEmptyPlaceholder(at) {
+		t.Error("a mount point counts as data")
+	}
+	must(t, os.WriteFile(filepath.Join(dir, "data"), nil, 0o644))
+	if s.IsEmptyPlaceholder(at) {
+		t.Error("a file does not count as data")
+	}
+}

@@ -33,7 +33,7 @@ type VolumeHome struct {
 	ID      string
 	Wait    string // why no task may start on any node, or ""
 	Copies  []LiveCopy
-	PerNode bool             // a global service uses it, so each node has its own data
+	PerNode bool             // each node has its own data, because of a global service
 	Unused  map[string]bool  // the agents with a copy that tasks must not mount
 	Vacate  map[string]bool  // the agents on which its users must stop
 	Owner   catalog.Consumer // whose secrets its backups use
@@ -226,7 +226,7 @@ func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) st
 	if h.Wait != "" {
 		return h.Wait
 	}
-	perNode := h.PerNode || m.PerNode
+	perNode := h.PerNode || m.PerNode || u.App.IsGlobal() // a global reader needs no copy
 	isGuess := !perNode && len(h.Copies) > 1 && !u.Resident && !u.Own[n.Agent] && h.CountCopiesFor(u.App) > 1
 	if isGuess {
 		return "has different data on several nodes: see `muster status`"
@@ -265,6 +265,10 @@ func (h VolumeHome) CountCopiesFor(a *definition.App) (count int) {
 // Obstacle returns an obstacle if a definition excludes the node of one of its volumes, or if two of those are on
 // different nodes. Otherwise it returns nil.
 func (homes VolumeHomes) Obstacle(a *definition.App, group string) *Obstacle {
+	if a.IsGlobal() {
+		return nil
+	}
+
 	var firstName, firstHost string
 	for _, m := range a.GroupMounts() {
 		h := homes[m.Name]

@@ -161,6 +161,8 @@ func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementRep
 		s.learnGeneration(now, sv, r.Copy.Instance, r.Generation)
 	case r.InUse && r.Action == protection.Shelve:
 		s.vacateCopy(now, sv, r.Copy.Agent)
+	case r.InUse && r.Action == protection.Install:
+		u.stopGlobalReaders(r.Copy.Agent)
 	}
 	if standby != nil {
 		s.standbys.confirmFoundCopy(sv, standby, r)

@@ -47,7 +47,9 @@ func (v volumeRef) neighbors() (found []volumeRef) {
 		}
 	}
 	if v.sv.volume == nil {
-		addTracked(v.sv.trackedVolumes())
+		if v.sv.global == nil { // a global service is not bound to a volume's only copy
+			addTracked(v.sv.trackedVolumes())
+		}
 		return found
 	}
 	for _, u := range v.sv.usersAt(own) {

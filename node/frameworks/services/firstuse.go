@@ -68,7 +68,7 @@ func (sv *Service) isUnplaced() bool {
 // the service must wait.
 func (p placer) placeVolumes(agent string) (why string) {
 	name := p.homesOf(p.id).Unplaced(p.groupMounts())
-	if name == "" {
+	if name == "" || p.global != nil { // only its readers are global, and they need no copy
 		return ""
 	}
 	unplaced := slices.DeleteFunc(p.trackedVolumes(), func(v *Service) bool { return !v.isUnplaced() })
@@ -180,7 +180,7 @@ func (u updater) createFirstCopy(proposed string) {
 	u.adoptCopyOn(u.now, 0, chosen.Node)
 
 	// Readers that have started elsewhere before there was a writer would never see its data.
-	for _, user := range u.users() {
+	for _, user := range u.boundUsers() {
 		if user.service == nil || user.Writable {
 			continue
 		}
@@ -204,7 +204,7 @@ func (sv *Service) nodeMatcher() func(member) bool {
 
 	for _, v := range sv.connectedVolumes() {
 		require(slices.AppendSeq(v.foundAgents(), maps.Keys(v.placed.onAgent)))
-		for _, u := range v.users() {
+		for _, u := range v.boundUsers() {
 			matchers = append(matchers, placement.Matcher(u.app.FollowingVolumes(true)))
 			require(u.occupiedAgents())
 		}
@@ -218,7 +218,7 @@ func (sv *Service) nodeMatcher() func(member) bool {
 func (sv *Service) connectedVolumes() []*Service {
 	all := []*Service{sv}
 	for n := 0; n < len(all); n++ {
-		for _, u := range all[n].users() {
+		for _, u := range all[n].boundUsers() {
 			for _, v := range sv.trackedAmong(u.group, u.mounts) {
 				if !v.volume.PerNode && !slices.Contains(all, v) {
 					all = append(all, v)

@@ -157,3 +157,15 @@ func (sv *Service) finishVolumeSwitch(old, next *Instance) {
 		}
 	}
 }
+
+// stopGlobalReaders kills the tasks that have mounted an empty directory where a copy is to be installed. Their
+// successors start on that copy.
+func (u updater) stopGlobalReaders(agent string) {
+	for _, user := range u.users() {
+		for _, task := range user.tasksOn(agent) {
+			if user.isGlobalReader() && task.Phase() != instance.Stopping {
+				u.kill(u.now, task)
+			}
+		}
+	}
+}

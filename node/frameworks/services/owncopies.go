@@ -120,7 +120,7 @@ func (s *Scheduler) SplitVolumes() (all []SplitVolume) {
 			continue
 		}
 		home := s.homesOf(id)[sv.volume.Name]
-		if !slices.ContainsFunc(sv.users(), func(u volumeUser) bool { return home.CountCopiesFor(u.app) != 1 }) {
+		if !slices.ContainsFunc(sv.boundUsers(), func(u volumeUser) bool { return home.CountCopiesFor(u.app) != 1 }) {
 			continue
 		}
 

@@ -33,7 +33,7 @@ type volumeRecord struct {
 	Name  string `json:"name"`
 
 	Shared      bool                    `json:"shared,omitempty"`  // see definition.GroupMount
-	PerNode     bool                    `json:"perNode,omitempty"` // a global service uses it
+	PerNode     bool                    `json:"perNode,omitempty"` // one of its boundUsers is global
 	Standby     *definition.Standby     `json:"standby,omitempty"`
 	Backup      *definition.Backup      `json:"backup,omitempty"`
 	Pools       []string                `json:"pools,omitempty"`
@@ -140,7 +140,7 @@ func (u updater) untrackVolume() {
 // applyUsers takes the volume's settings from the first user that has each. A volume without users keeps its standby
 // copies, but gets no more backups, which would replace the earlier ones with equal data.
 func (u updater) applyUsers() {
-	v, users := u.volume, u.users()
+	v, users := u.volume, u.boundUsers()
 	next := v.volumeRecord
 	if next.Backup, v.unused = nil, v.unused || len(users) == 0; len(users) > 0 {
 		next = volumeRecord{Group: v.Group, Name: v.Name}
@@ -151,7 +151,7 @@ func (u updater) applyUsers() {
 	}
 	for _, user := range slices.Backward(users) {
 		next.Shared = next.Shared || user.Shared
-		next.PerNode = next.PerNode || user.app.IsGlobal() || user.service != nil && user.service.isStoppedGlobal()
+		next.PerNode = next.PerNode || user.isGlobal()
 		if user.app.Standby != nil && user.HoldsData() {
 			next.Standby = user.app.Standby
 			next.Pools, next.Constraints = placementOf(user.app)

@@ -51,6 +51,27 @@ func (u volumeUser) consumer() catalog.Consumer {
 	return consumerOf(u.app)
 }
 
+// isGlobal reports whether the user is a global service, which may be stopped.
+func (u volumeUser) isGlobal() bool {
+	return u.app.IsGlobal() || (u.service != nil && u.service.isStoppedGlobal())
+}
+
+// isGlobalReader reports whether the user runs on all nodes, whether or not they have a copy, and creates none.
+// A Compose file chooses the scope of its volumes itself.
+func (u volumeUser) isGlobalReader() bool {
+	return u.isGlobal() && !u.Writable && !u.PerNode && !u.Shared
+}
+
+// boundUsers returns the users that need a copy of a volume. It omits global readers, unless all users are such readers
+// or another global service gives each node a copy.
+func (sv *Service) boundUsers() []volumeUser {
+	bound := slices.DeleteFunc(slices.Clone(sv.users()), volumeUser.isGlobalReader)
+	if len(bound) == 0 || slices.ContainsFunc(bound, volumeUser.isGlobal) {
+		return sv.users()
+	}
+	return bound
+}
+
 // protects reports whether the user's definition asks for standby copies or backups of the volume.
 func (u volumeUser) protects() bool {
 	return u.app.Standby != nil && u.HoldsData() || u.app.Backup != nil && u.IsWritten()
@@ -227,7 +248,7 @@ func (u volumeUser) mayRunOn(i *Instance, nodes map[string]member) bool {
 
 // usersAt returns the users of one of a tracked volume's copies. i may be nil.
 func (sv *Service) usersAt(i *Instance) []volumeUser {
-	return slices.DeleteFunc(slices.Clone(sv.users()), func(u volumeUser) bool {
+	return slices.DeleteFunc(slices.Clone(sv.boundUsers()), func(u volumeUser) bool {
 		return i != nil && sv.onlyCopy() == nil && !u.mayRunOn(i, sv.agentTable.byID) && len(u.tasksOn(i.Agent)) == 0
 	})
 }

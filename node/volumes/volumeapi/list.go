@@ -43,6 +43,7 @@ func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, erro
 		if problem != nil {
 			one.Problem = problem.Error()
 		}
+		one.Placeholder = at.Group != "" && a.Agent.GroupCopies().IsEmptyPlaceholder(at)
 		one.Agent = info.GetId().GetValue()
 		out.Volumes = append(out.Volumes, one)
 	}

@@ -37,7 +37,7 @@ type VolumeSet struct {
 	// These are set for a copy of a group volume, whose ServiceID has the form /GROUP/@NAME.
 	GroupVolume string   `json:"groupVolume,omitempty"` // such as /shop/uploads
 	Shared      bool     `json:"shared,omitempty"`      // it has the Compose scope shared
-	Global      bool     `json:"global,omitempty"`      // a global service uses it, so each node has its own data
+	Global      bool     `json:"global,omitempty"`      // each node has its own data, because of a global service
 	Users       []string `json:"users,omitempty"`       // the services that mount it
 
 	Progress     wire.Progress `json:"progress,omitzero"`      // of a standby copy's current pass
