@@ -82,6 +82,7 @@ func (u updater) planArrangements() {
 		}
 	}
 	u.volume.arrangements = next
+	u.confirmIdleCopiesBy(u.now.Add(volumePollInterval))
 	for _, a := range next {
 		if u.volume.unused && len(u.users()) > 0 && a.done && a.Action == protection.Install && a.problem == "" {
 			a.due = u.now // the volume may have been deleted with its earlier users

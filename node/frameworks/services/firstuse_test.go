@@ -259,3 +259,25 @@ func TestOnlySelfReplicatingServiceStartsWithoutALostVolume(t *testing.T) {
 		w.expectLaunches("b", want...)
 	}
 }
+
+func TestDeletionOfASplitVolumesCopyIsNoticedPromptly(t *testing.T) {
+	for name, notice := range map[string]func(groupWorld){
+		"listing": func(w groupWorld) { w.s.ConfirmSplitVolumes(w.now) },
+		"polling": func(w groupWorld) { w.steps("wait 7s") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newSplitWorld(t)
+			w.steps("scale /shop/web 0", "is shop_web#1 shop_web#2 KILLED", "wait 1m")
+			w.arrange(nil)
+			notice(w)
+			w.arrange(func(r *protection.ArrangementReport) {
+				if r.Copy.Host == "a" {
+					r.Error, r.Replaced = "deleted", true
+				}
+			})
+			if got := w.s.SplitVolumes(); len(got) > 0 {
+				t.Errorf("got the split volumes %+v", got)
+			}
+		})
+	}
+}

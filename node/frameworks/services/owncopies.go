@@ -3,6 +3,7 @@ package services
 import (
 	"path"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
@@ -134,4 +135,28 @@ func (s *Scheduler) SplitVolumes() (all []SplitVolume) {
 		all = append(all, split)
 	}
 	return all
+}
+
+// confirmIdleCopiesBy brings forward the confirmation of a split volume's idle copies. A user is expected to delete some
+// of them through their nodes, and must not be told to continue when only one is left.
+func (sv *Service) confirmIdleCopiesBy(deadline time.Time) {
+	if !sv.isSplit() {
+		return
+	}
+	for _, i := range sv.Instances {
+		a := sv.volume.arrangements[i.ID()]
+		if a != nil && a.problem == "" && a.due.After(deadline) && !sv.hasUsersOn(i.Agent) {
+			a.due = deadline
+		}
+	}
+}
+
+// ConfirmSplitVolumes has the nodes confirm the idle copies of all split volumes immediately.
+func (s *Scheduler) ConfirmSplitVolumes(now time.Time) {
+	for _, sv := range s.volumeIndex.tracked {
+		if sv.isSplit() {
+			sv.confirmIdleCopiesBy(now)
+			s.emit(Event{VolumeWork: true})
+		}
+	}
 }

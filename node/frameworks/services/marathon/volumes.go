@@ -101,7 +101,8 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	var all []services.VolumeSet
 	var awaited []string
 	obstacles, readiness := map[string]string{}, map[string]services.Readiness{}
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+		s.ConfirmSplitVolumes(now) // the CLI lists the volumes after each deletion
 		all, selects = s.Volumes(machines), a.selection(r, s, false)
 		awaited = s.AwaitedHosts()
 		for _, st := range s.Standbys() {
