@@ -227,7 +227,7 @@ func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) st
 		return h.Wait
 	}
 	perNode := h.PerNode || m.PerNode || u.App.IsGlobal() // a global reader needs no copy
-	isGuess := !perNode && len(h.Copies) > 1 && !u.Resident && !u.Own[n.Agent] && h.CountCopiesFor(u.App) > 1
+	isGuess := !perNode && len(h.Copies) > 1 && !u.Resident && !u.Own[n.Agent] && h.leavesChoice(u)
 	if isGuess {
 		return "has different data on several nodes: see `muster status`"
 	}
@@ -249,6 +249,14 @@ func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) st
 		return cmp.Or(c.Wait, "is on "+c.Host)
 	}
 	return "is on other nodes"
+}
+
+// leavesChoice reports whether a user could start on some copies instead of others. A service that needs a node for each
+// instance has no choice if it occupies all of them.
+func (h VolumeHome) leavesChoice(u VolumeUser) bool {
+	count := h.CountCopiesFor(u.App)
+	occupiesAll := !u.IsJob && runsOnePerNode(u.App) && u.App.Instances >= count
+	return count > 1 && !occupiesAll
 }
 
 // CountCopiesFor returns how many live copies a definition's pools and constraints permit. A lost copy counts too.
@@ -292,6 +300,30 @@ func (homes VolumeHomes) Obstacle(a *definition.App, group string) *Obstacle {
 				Cause:  fmt.Sprintf("the volume %s is on %s, but %s is on %s", firstName, firstHost, name, host),
 				Remedy: fmt.Sprintf("run `muster service move %s --to %s`", name, firstHost),
 			}
+		}
+	}
+	return nil
+}
+
+// SpreadObstacle returns an obstacle if a service's concurrent tasks need more nodes than one of its volumes is on, or
+// else nil. A new volume will be on one node.
+func (homes VolumeHomes) SpreadObstacle(a *definition.App, tasks int) *Obstacle {
+	if tasks < 2 || !runsOnePerNode(a) {
+		return nil
+	}
+	for _, m := range a.GroupMounts() {
+		h := homes[m.Name]
+		bindsTasks := m.Whole() && !h.PerNode && !m.PerNode && (m.Writable || len(h.Copies) > 0)
+		nodes := max(len(h.Copies), 1)
+		if !bindsTasks || h.Wait != "" || tasks <= nodes {
+			continue
+		}
+		return &Obstacle{
+			Kind: ObstacleConstraints,
+			Cause: fmt.Sprintf("a UNIQUE constraint or a fixed host port requires %d nodes, but the volume %s binds its "+
+				"instances to %d", tasks, path.Join(path.Dir(a.ID), m.Name), nodes),
+			Remedy: "for separate data on each node, use `mode: global` or persistent volumes; otherwise let the " +
+				"instances share a node",
 		}
 	}
 	return nil

@@ -122,10 +122,15 @@ func (m Machine) obstacle(r *Request, images ImageSupport) (_ ObstacleKind, reas
 	return ObstacleSize, m.sizeRefusal(r.App).Text
 }
 
+// runsOnePerNode reports whether two tasks of a definition can never share a node.
+func runsOnePerNode(a *definition.App) bool {
+	isUnique := func(c definition.Constraint) bool { return c[1] == "UNIQUE" }
+	return len(FixedHostPorts(a)) > 0 || slices.ContainsFunc(a.Constraints, isUnique)
+}
+
 // maxTasks returns an upper bound, of at most limit, for a definition's tasks on a machine that can run one.
 func (m Machine) maxTasks(a *definition.App, limit int) int {
-	onePerHost := func(c definition.Constraint) bool { return c[1] == "UNIQUE" }
-	if len(FixedHostPorts(a)) > 0 || slices.ContainsFunc(a.Constraints, onePerHost) {
+	if runsOnePerNode(a) {
 		return 1
 	}
 	for _, n := range needs(a, false) {

@@ -281,3 +281,26 @@ func TestDeletionOfASplitVolumesCopyIsNoticedPromptly(t *testing.T) {
 		})
 	}
 }
+
+func TestInstancesThatCannotShareTheNodeOfTheirVolumeHaveAnObstacle(t *testing.T) {
+	w := newEmptyGroupWorld(t)
+	w.steps(userOf("web", `"instances":2,"constraints":[["hostname","UNIQUE"]],`, "files"))
+	if o := w.s.PlannedObstacle(w.s.App("/shop/web")); o == nil || !strings.Contains(o.Remedy, "mode: global") {
+		t.Errorf("got the planned obstacle %v", o)
+	}
+	w.runOn("a")
+	if o := w.s.services["/shop/web"].obstacle(); o == nil || !strings.Contains(o.Cause, "/shop/files") {
+		t.Errorf("got the obstacle %v", o)
+	}
+}
+
+func TestUniqueInstancesReturnToTheCopiesOfASplitVolume(t *testing.T) {
+	w := newSplitWorld(t)
+	w.steps("scale /shop/web 0", "is shop_web#1 shop_web#2 KILLED", "wait 1m",
+		`change /shop/web :: {"instances":2,"constraints":[["hostname","UNIQUE"]]}`)
+	web := w.s.services["/shop/web"]
+	if o := web.volumeObstacle(web.App); o != nil {
+		t.Errorf("got the obstacle %v", o)
+	}
+	w.expectLaunches("c a b", "a", "b")
+}

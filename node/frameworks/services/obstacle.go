@@ -42,6 +42,10 @@ func (s *Scheduler) PlannedObstacle(a *definition.App) *placement.Obstacle {
 		return nil
 	}
 
+	if found := s.homesOf(a.ID).SpreadObstacle(a, instancesAtOnce(a)); found != nil {
+		return found
+	}
+
 	w := placement.Waiting{App: a, Tasks: instancesAtOnce(a)}
 	found := s.obstacleFinder.Find(s.policy, w, new(placement.ObstacleCache))
 	if found != nil && a.IsGlobal() && found.Kind == placement.ObstacleConstraints { // it may precede its nodes

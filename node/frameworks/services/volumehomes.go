@@ -185,7 +185,14 @@ func (p placer) refuseForVolumes(a *definition.App, resident bool, n *placement.
 
 // volumeObstacle returns why a definition could not start where its group volumes are, or nil.
 func (sv *Service) volumeObstacle(a *definition.App) *placement.Obstacle {
-	return sv.homesOf(sv.id).Obstacle(a, path.Dir(sv.id))
+	homes := sv.homesOf(sv.id)
+	if found := homes.Obstacle(a, path.Dir(sv.id)); found != nil {
+		return found
+	}
+	if homes.Unplaced(a.GroupMounts()) != "" { // the search may find a copy for each instance
+		return nil
+	}
+	return homes.SpreadObstacle(a, instancesAtOnce(a))
 }
 
 // awaitsWriter reports whether an unreachable task must confirm its end. If its node returned, its successor would
