@@ -46,7 +46,8 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 		if v.State == services.Standby && !v.Time.IsZero() {
 			v.State += ", " + output.Since(v.Time) + " old"
 		}
-		rows = append(rows, []string{shortID(v), v.ServiceID, index, v.State, v.Host, strings.Join(paths, ", ")})
+		owner := cmp.Or(v.GroupVolume, v.ServiceID)
+		rows = append(rows, []string{shortID(v), owner, index, v.State, v.Host, strings.Join(paths, ", ")})
 		orphans = orphans || v.State == services.Orphaned
 	}
 	out.Table([]string{"VOLUME", "SERVICE", "INDEX", "STATE", "HOST", "PATH"}, rows)

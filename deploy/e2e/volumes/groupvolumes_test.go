@@ -74,7 +74,8 @@ func TestGroupVolumeHasOneCopyAndOneWriter_Long(t *testing.T) {
 
 	admin.CLI("node", "drain", home.Name, "--wait")
 	e2e.Await(t, "the service to wait for its volume", func() bool {
-		return strings.Contains(string(admin.CLI("service", "show", "/shop/db")), "the volume data is on")
+		shown := string(admin.CLI("service", "show", "/shop/db"))
+		return strings.Contains(shown, "the volume /shop/data is on") && strings.Contains(shown, "which is drained")
 	})
 	expectLog("job,start 1,stop 1,start 2,stop 2")
 	admin.CLI("node", "reactivate", home.Name)

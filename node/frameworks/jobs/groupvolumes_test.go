@@ -58,7 +58,7 @@ func TestJobProposesANodeForANewVolumeAndRunsWhereThatIs(t *testing.T) {
 	}
 	offer("a", 0) // the other scheduler has not noticed the volume
 
-	volumes.SetHome("/shop", "out", &placement.VolumeHome{ID: "/shop/@out", Unplaced: true})
+	volumes.SetHome("/shop", "out", &placement.VolumeHome{ID: "/shop/@out", Path: "/shop/out", Unplaced: true})
 	offer("b", 0)
 	reported, _ := volumes.JobsSince(0)
 	if len(reported) != 1 || reported[0].Proposed == "" {

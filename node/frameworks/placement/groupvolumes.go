@@ -31,6 +31,7 @@ type GroupVolumes struct {
 // VolumeHome tells where the users of a tracked group volume may run. It is never modified.
 type VolumeHome struct {
 	ID      string
+	Path    string // its name in messages, such as /shop/uploads
 	Wait    string // why no task may start on any node, or ""
 	Copies  []LiveCopy
 	PerNode bool             // each node has its own data, because of a global service
@@ -47,6 +48,7 @@ type LiveCopy struct {
 	Node        *Node  // nil if the agent is not in the cluster
 	Wait        string // why no task may start on it, or ""
 	JobsWait    string // why no job may, or ""
+	Drained     bool   // its node is being drained, or has been
 }
 
 // JobVolumes describes a job that mounts group volumes. It is never modified.
@@ -187,11 +189,11 @@ type VolumeUser struct {
 	Own map[string]bool // the agents whose copies it has used, if a volume has several
 }
 
-// Unplaced returns the name of a mounted volume that needs the proposal of a node, or "".
+// Unplaced returns the path of a mounted volume that needs the proposal of a node, or "".
 func (homes VolumeHomes) Unplaced(mounts []definition.GroupMount) string {
 	for _, m := range mounts {
 		if homes[m.Name].Unplaced && !m.PerNode {
-			return path.Base(m.Name)
+			return homes[m.Name].Path
 		}
 	}
 	return ""
@@ -216,7 +218,7 @@ func (homes VolumeHomes) HasLeft(mounts []definition.GroupMount, agent string) b
 func (homes VolumeHomes) Exclusion(u VolumeUser, n *Node) string {
 	for _, m := range u.Mounts {
 		if why := homes[m.Name].exclusion(u, m, n); why != "" {
-			return fmt.Sprintf("the volume %s %s", path.Base(m.Name), why)
+			return fmt.Sprintf("the volume %s %s", homes[m.Name].Path, why)
 		}
 	}
 	return ""
@@ -246,9 +248,18 @@ func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) st
 		return ""
 	}
 	if c := h.Copies[0]; len(h.Copies) == 1 {
-		return cmp.Or(c.Wait, "is on "+c.Host)
+		return cmp.Or(c.Wait, c.describeLocation())
 	}
 	return "is on other nodes"
+}
+
+// describeLocation completes the sentence "the volume ...".
+func (c LiveCopy) describeLocation() string {
+	if !c.Drained {
+		return "is on " + c.Host
+	}
+	return fmt.Sprintf("is on %s, which is drained: run `muster node reactivate %[1]s` or "+
+		"`muster node drain %[1]s --move-volumes`", c.Host)
 }
 
 // leavesChoice reports whether a user could start on some copies instead of others. A service that needs a node for each

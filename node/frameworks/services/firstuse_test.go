@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
+	"muster/offers/mesos"
 	"muster/offers/registry"
 )
 
@@ -303,4 +304,18 @@ func TestUniqueInstancesReturnToTheCopiesOfASplitVolume(t *testing.T) {
 		t.Errorf("got the obstacle %v", o)
 	}
 	w.expectLaunches("c a b", "a", "b")
+}
+
+func TestRefusalNamesTheVolumeAndItsDrainedNode(t *testing.T) {
+	w := newGroupWorld(t)
+	w.steps("nodes a b c")
+	w.members[0].DrainInfo = &mesos.DrainInfo{}
+	w.steps("is shop_web#1 KILLED")
+	w.expectLaunches("b")
+
+	const want = "the volume /shop/files is on a, which is drained: run `muster node reactivate a`"
+	web := w.s.services["/shop/web"]
+	if got := web.volumeExclusion(web.App, false)("agent-b"); !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want the prefix %q", got, want)
+	}
 }

@@ -31,7 +31,7 @@ func (u updater) publishHome(search string) {
 // home tells the schedulers where the volume's users may run. search is the result of describeSearch.
 func (sv *Service) home(search string, rec *recoverer) placement.VolumeHome {
 	v := sv.volume
-	h := placement.VolumeHome{ID: sv.id, PerNode: v.PerNode, Owner: v.owner}
+	h := placement.VolumeHome{ID: sv.id, Path: GroupVolumePath(sv.id), PerNode: v.PerNode, Owner: v.owner}
 	h.Unplaced = sv.isUnplaced()
 	switch {
 	case search != "":
@@ -45,7 +45,7 @@ func (sv *Service) home(search string, rec *recoverer) placement.VolumeHome {
 	}
 	for _, i := range sv.sortedInstances() {
 		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
-			Wait: sv.whyUnusable(i)}
+			Wait: sv.whyUnusable(i), Drained: sv.agentTable.byID[i.Agent].state == agentDraining}
 		if why := rec.recoveryHold(sv, i.Index); why != "" {
 			c.Wait = "may be outdated, because " + why
 		}
@@ -159,7 +159,7 @@ func (sv *Service) volumeExclusion(a *definition.App, resident bool) func(agent 
 		why := homes.Exclusion(user, n)
 		for _, v := range tracked {
 			if why == "" && v.awaitsBackupOn(n.Host) {
-				why = "the volume " + path.Base(v.volume.Name) + " " + awaitsFirstRestore
+				why = "the volume " + GroupVolumePath(v.id) + " " + awaitsFirstRestore
 			}
 		}
 		return why
