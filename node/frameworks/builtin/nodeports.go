@@ -18,7 +18,7 @@ import (
 	"muster/offers/tenant"
 )
 
-const vacateRetryInterval = 5 * time.Second
+const applyRetryInterval = 5 * time.Second
 
 // portReservation holds the node ports whose records are about to be committed.
 type portReservation struct {
@@ -70,7 +70,7 @@ func watchTenants(term *feature.Term, apply func(context.Context) error, log *sl
 			var retry <-chan time.Time
 			if err := apply(ctx); err != nil && ctx.Err() == nil {
 				log.Warn("failed to apply a change of tenants or node ports to the services; retrying", "err", err)
-				retry = time.After(vacateRetryInterval)
+				retry = time.After(applyRetryInterval)
 			}
 			select {
 			case <-ctx.Done():
@@ -88,14 +88,18 @@ func (b *Schedulers) applyTenants(ctx context.Context) error {
 	}
 	claims := b.kubernetesClaims()
 	return b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		s.RecordTenants()
-		if len(claims.NodePorts()) == 0 {
-			return nil
-		}
-		killed, err := s.VacateNodePorts(now, claims)
-		for _, i := range killed {
-			b.cfg.Log.Warn("restarting a task whose host port is a node port of Kubernetes", "task", i.Task, "ports", i.Ports)
-		}
-		return err
+		return b.applyTenantsTo(s, now, claims)
 	})
+}
+
+func (b *Schedulers) applyTenantsTo(s *services.Scheduler, now time.Time, claims exposed.Claims) error {
+	s.RecordTenants()
+	if len(claims.NodePorts()) == 0 {
+		return nil
+	}
+	killed, err := s.VacateNodePorts(now, claims)
+	for _, i := range killed {
+		b.cfg.Log.Warn("restarting a task whose host port is a node port of Kubernetes", "task", i.Task, "ports", i.Ports)
+	}
+	return err
 }

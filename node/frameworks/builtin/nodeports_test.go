@@ -11,6 +11,7 @@ import (
 
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
+	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
@@ -51,6 +52,28 @@ func TestNodePortsAreVacatedAfterElectionFailureAndRelevantCommits(t *testing.T)
 			}
 		}
 	})
+}
+
+func TestExistingServiceGetsItsTeamWithoutNodePorts(t *testing.T) {
+	entries := map[string][]byte{"service/shop/db": []byte(`{"app":{"id":"/shop/db","cmd":"x","instances":0}}`)}
+	cluster := placementtest.Cluster{Tenants: func() tenant.Directory {
+		return tenant.NewDirectory(nil, acl.Grants{"ann": {Role: acl.Deployer, Group: "/shop"}})
+	}}
+	s, err := services.New([32]byte{}, entries, placementtest.Policy(&cluster))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := new(Schedulers).applyTenantsTo(s, time.Now(), exposed.Claims{}); err != nil {
+		t.Fatal(err)
+	}
+
+	writes, _, _ := s.TakeOutput()
+	for _, e := range writes {
+		entries[e.GetKey()] = e.Value
+	}
+	if d := services.NetworkDefinitions(entries); len(d) != 1 || d[0].Team != "/shop" {
+		t.Errorf("got %+v, want the team /shop", d)
+	}
 }
 
 type schedulerFunc func() error
