@@ -146,8 +146,6 @@ func (s *Scheduler) startDeployment(now time.Time, p proposal, reason string) *D
 func (s *Scheduler) redefine(sv *Service, a *definition.App, images imageChoice) {
 	s.changed[sv.id] = true
 	if sv.App != a {
-		if a == nil {
-		}
 		sv.markAbandoned(a)
 		sv.recordStoppedGroupVolumes(a)
 		s.emitHealthChecks(sv.App, a)

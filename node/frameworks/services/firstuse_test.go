@@ -109,6 +109,17 @@ func TestNodeThatListsNothingDelaysANewVolumeOnlyBriefly(t *testing.T) {
 	}
 }
 
+func TestJobGetsNoNewCopyIfTheDirectoryExistsElsewhere(t *testing.T) {
+	w := newEmptyGroupWorld(t)
+	w.putFilesOn("c")
+	w.setJob(placement.JobVolumes{Proposed: "agent-b"})
+	w.listDirectories()
+	w.steps("wait 1s")
+	if h := w.filesHome(); len(h.Copies) != 1 || h.Copies[0].Host != "c" {
+		t.Errorf("got %+v, want only the copy on c", h)
+	}
+}
+
 func TestServiceFollowsTheVolumeOfAJob(t *testing.T) {
 	w := newEmptyGroupWorld(t)
 	w.setJob(placement.JobVolumes{Proposed: "agent-b"})
@@ -164,6 +175,14 @@ func TestSingleWriterStopsBeforeItsSuccessorStarts(t *testing.T) {
 			w.steps("is shop_web#1 KILLED")
 			w.expectLaunches("b a", "a")
 		})
+	}
+}
+
+func TestUpdateStopsASingleWriterWithoutWaitingForItsSuccessor(t *testing.T) {
+	w := newGroupWorld(t)
+	got := w.steps("wait 1m", `change /shop/web :: {"env":{"A":"b"}}`, "wait 5s")
+	if !strings.Contains(got, "kill shop_web#1") {
+		t.Errorf("got\n%s", got)
 	}
 }
 
