@@ -63,3 +63,17 @@ func TestOnlyUnrestrictedInternalServicesStayOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestMarkOfAJobCoversItsVersions(t *testing.T) {
+	const job = `"job": {"labels": {"muster.compose.project": "pay", "muster.compose.internal": "true"}}}`
+	for mark, wantPin := range map[string]bool{"": true, `"safeDefaults": true,`: false} {
+		s := stateWith(t, put("jobs", "job/pay.report", []byte("{"+mark+job)),
+			put("jobs", "version/pay.report/1", []byte("{"+job)))
+		applyAll(t, s, registry.EntryOps(writer, pinOldJobDefaults(s))...)
+		for _, key := range []string{"job/pay.report", "version/pay.report/1"} {
+			if got := string(s.Entry("jobs", key)); strings.Contains(got, "muster.compose.reach") != wantPin {
+				t.Errorf("%s with the mark %q: got %s", key, mark, got)
+			}
+		}
+	}
+}

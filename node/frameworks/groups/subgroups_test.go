@@ -11,6 +11,7 @@ import (
 
 	"muster/node/feature/featuretest"
 	"muster/node/limits"
+	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/offers/tenant"
@@ -85,5 +86,25 @@ func TestGroupHasALimitedNumberOfSubgroupsWithSettings(t *testing.T) {
 	}
 	if err := errors.Join(send(f.servePutSubgroup, "/shop/p0", "{}"), send(f.servePutSubgroup, "/bank/p0", "{}")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOnlyAdminsAndEnclosingDeployersMayChangeASubgroup(t *testing.T) {
+	f := &Feature{cfg: Config{ACLs: (*acl.Rules)(nil).WithUsers(acl.Grants{
+		"admin":      {Role: acl.Admin},
+		"enclosing":  {Role: acl.Deployer, Group: "/shop"},
+		"own":        {Role: acl.Deployer, Group: "/shop/eu"},
+		"other team": {Role: acl.Deployer, Group: "/sho"},
+		"no group":   {Role: acl.Deployer},
+		"viewer":     {Role: acl.Viewer, Group: "/shop"},
+	})}}
+	r := httptest.NewRequest(http.MethodPut, tenant.SubgroupPath+"/shop/eu", nil)
+	r.SetPathValue("id", "shop/eu")
+	for user, allowed := range map[string]bool{
+		"admin": true, "enclosing": true, "own": false, "other team": false, "no group": false, "viewer": false,
+	} {
+		if err := f.subgroupRoute(http.MethodPut, f.servePutSubgroup).Authorize(r, user); (err == nil) != allowed {
+			t.Errorf("%s: got %v, want allowed = %t", user, err, allowed)
+		}
 	}
 }

@@ -136,3 +136,11 @@ func TestLoadedRunIsKilledOnlyIfItWasStoppedOrHasNoJob(t *testing.T) {
 	w.end("a", finished)
 	w.expect("a", counts{succeeded: 1, failed: 1})
 }
+
+// Without the mark, the next election would give a new job the wider access of an old one.
+func TestStoredJobHasTheDefaultsMark(t *testing.T) {
+	w := newWorld(t, jobJSON("report", ""))
+	if stored := string(w.entries[jobPrefix+"report"]); !strings.Contains(stored, `"safeDefaults":true`) {
+		t.Errorf("got %s", stored)
+	}
+}
