@@ -3,6 +3,7 @@ package migrate
 import (
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -98,6 +99,13 @@ func editInTurn(edits []jsonEdit) jsonEdit {
 		}
 		return result
 	}
+}
+
+// changes reports whether an edit gives a value other contents.
+func changes(edit jsonEdit, value []byte) bool {
+	var before, after any
+	return json.Unmarshal(value, &before) == nil && json.Unmarshal(edit(value), &after) == nil &&
+		!reflect.DeepEqual(before, after)
 }
 
 // setField returns an object with one field set, or nil if it is no object.

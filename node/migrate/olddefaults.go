@@ -2,7 +2,9 @@ package migrate
 
 import (
 	"encoding/json"
+	"maps"
 	"path"
+	"slices"
 
 	"muster/offers/registry"
 )
@@ -24,11 +26,12 @@ var oldDefaultPins = []func(*registry.State) jsonEdit{
 
 // pinOldDefaults applies oldDefaultPins to the definitions of the entries without the mark, and marks those entries.
 func pinOldDefaults(s *registry.State) []*registry.Entry {
+	e := newEntryEdits(s, servicesStore)
+	latest := e.latestMarkedVersions()
 	var pins []jsonEdit
 	for _, pin := range oldDefaultPins {
-		pins = append(pins, pin(s))
+		pins = append(pins, unlessNarrowed(pin(s), latest))
 	}
-	e := newEntryEdits(s, servicesStore)
 	for prefix, edit := range definitionEdits(editInTurn(pins)) {
 		for _, key := range e.unmarked(prefix) {
 			e.edit(key, edit)
@@ -36,6 +39,35 @@ func pinOldDefaults(s *registry.State) []*registry.Entry {
 		}
 	}
 	return e.entries()
+}
+
+// latestMarkedVersions returns each service's newest stored version that has the mark, by ID. 0.7.0 does not rewrite a
+// stable version, so it shows the access that the service last had under this release.
+func (e entryEdits) latestMarkedVersions() map[string][]byte {
+	versions := decodeEntries[struct {
+		ID           string
+		SafeDefaults bool
+	}](e.stored, "version/")
+
+	latest := map[string][]byte{}
+	for _, key := range slices.Sorted(maps.Keys(versions)) { // a key begins with the timestamp
+		if v := versions[key]; v.SafeDefaults {
+			latest[v.ID] = e.stored["version/"+key]
+		}
+	}
+	return latest
+}
+
+// unlessNarrowed does not pin a default that a service has already done without. A leader of 0.7.0 in between would
+// otherwise open it for good.
+func unlessNarrowed(pin jsonEdit, latest map[string][]byte) jsonEdit {
+	return func(value []byte) []byte {
+		var app struct{ ID string }
+		if json.Unmarshal(value, &app) == nil && latest[app.ID] != nil && changes(pin, latest[app.ID]) {
+			return nil
+		}
+		return pin(value)
+	}
 }
 
 // pinOldJobDefaults is like pinOldDefaults for jobs. The mark of a job covers its versions.

@@ -31,6 +31,21 @@ func TestOldDefaultsArePinnedOnlyInEntriesOfEarlierReleases(t *testing.T) {
 	}
 }
 
+// A leader of 0.7.0 drops the mark and allowAll from each entry that it rewrites.
+func TestPreviousLeaderDoesNotOpenAServiceThatWasDeployedClosed(t *testing.T) {
+	const pinned, closed = `{"safeDefaults": true, "allowAll": true,`, `{"safeDefaults": true,`
+	for latest, wantPin := range map[string]bool{pinned: true, closed: false} {
+		s := stateWith(t, put("services", "service/pay/db", []byte(`{"app": `+internalService+`}`)),
+			put("services", "version/2024/pay/db", []byte(pinned+internalService[1:])),
+			put("services", "version/2025/pay/db", []byte(latest+internalService[1:])),
+			put("services", "version/2026/pay/db", []byte(internalService)))
+		migrateState(t, s)
+		if got := string(s.Entry("services", "service/pay/db")); strings.Contains(got, `"allowAll":true`) != wantPin {
+			t.Errorf("after %s: got %s", latest, got)
+		}
+	}
+}
+
 func TestComposeUnitsKeepTheReachThatTheyMayRelyOn(t *testing.T) {
 	const labels = `"labels": {"muster.compose.project": "pay"`
 	for _, c := range []struct {

@@ -100,6 +100,8 @@ type Service struct {
 	AllowFrom []string `json:"allow_from,omitempty"`
 	Routes    []Route  `json:"routes,omitempty"` // how the ingress nodes publish the service
 
+	Team string `json:"team,omitempty"` // a group that has or had a deployer; its limits apply to the service
+
 	// Allowed means that an AllowFrom list covers this service, so other nodes must learn of its backends quickly.
 	Allowed bool `json:"allowed,omitempty"`
 

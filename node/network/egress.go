@@ -95,6 +95,9 @@ func (f *Feature) EgressOfTask(framework *mesos.FrameworkInfo, task string) *egr
 func egressPolicy(m *netmap.Map, users acl.Grants, secured bool, workload string) *egress.Policy {
 	// The innermost tenant counts, so that the tenants within a group share no downloads.
 	owner := ""
+	if s := m.Services[netmap.ServiceName(workload)]; s != nil {
+		owner = s.Team
+	}
 	for _, g := range users {
 		if g.Role == acl.Deployer && len(g.Group) > len(owner) && tenant.Contains(g.Group, workload) {
 			owner = g.Group

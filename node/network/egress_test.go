@@ -92,3 +92,10 @@ func TestLinkLocalAddressesOpenOnlyByNameOrWithTheHostNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceOfAFormerTeamKeepsItsLimits(t *testing.T) {
+	m := &netmap.Map{Services: map[string]*netmap.Service{"web.shop.muster": {ID: "/shop/web", Team: "/shop"}}}
+	if got := egressPolicy(m, nil, true, "/shop/web"); got == nil || !got.FilterLinkLocal || !got.DenyLocal {
+		t.Errorf("got %+v, want link-local addresses to stay closed", got)
+	}
+}

@@ -115,6 +115,9 @@ func backUpService(c *cobra.Command, nodes *client.Client, args []string) error 
 	}
 
 	name := volumeclient.PlainName(definition.Path(args[0], "/"))
+	if host != "" {
+		name += " on " + host
+	}
 	return saveBackup(c, file, name, "the instance", func(data io.Writer) (wire.Result, error) {
 		return requestBackup(c, nodes, r, data)
 	})

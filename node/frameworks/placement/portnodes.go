@@ -38,14 +38,14 @@ func (s Selector) Matcher() func(*Node) bool {
 }
 
 // CheckPortNodes returns an error if a user who is limited to a group would open a port outside the group's pools. The
-// user may keep an entry of the current definition, which an admin or a migration has written. current may be nil.
-func (p Policy) CheckPortNodes(group string, current, next *definition.App) error {
+// user may keep or roll back to an entry of a stored version, which an admin or a migration has written.
+func (p Policy) CheckPortNodes(group string, versions []*definition.App, next *definition.App) error {
 	if group == "" {
 		return nil
 	}
 	kept := map[definition.Published]bool{}
-	if current != nil {
-		for _, port := range current.Publish {
+	for _, a := range versions {
+		for _, port := range a.Publish {
 			kept[port] = true
 		}
 	}

@@ -24,7 +24,11 @@ func TestGroupUserCannotOpenAPortOutsideTheGroupsPools(t *testing.T) {
 		"another port":      {"/shop", everywhere, publishing(8081, definition.AllNodes), false},
 		"no group":          {"", nil, everywhere, true},
 	} {
-		if err := emptyPolicy.CheckPortNodes(c.group, c.current, c.next); (err == nil) != c.allowed {
+		versions := []*definition.App{publishing(8080, "")}
+		if c.current != nil {
+			versions = append(versions, c.current)
+		}
+		if err := emptyPolicy.CheckPortNodes(c.group, versions, c.next); (err == nil) != c.allowed {
 			t.Errorf("%s: got %v, want allowed = %t", name, err, c.allowed)
 		}
 	}

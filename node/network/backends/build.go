@@ -51,6 +51,7 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 		for _, task := range d.LeftBehind { // a pod's backend has the ID of its instance
 			s.LeftBehind = append(s.LeftBehind, task, placement.InstanceOfTask(task))
 		}
+		s.Team = d.Team
 		isolation := tenants.IsolationSince(d.ID, d.Team)
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {

@@ -116,7 +116,7 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 		}
 		err := policy.CheckConfined(g.Group, id, next, role)
 		if err == nil {
-			err = policy.CheckPortNodes(g.Group, old, next)
+			err = policy.CheckPortNodes(g.Group, s.Versions(id), next)
 		}
 		if added := claims.Added(claims.OfService(old), claims.OfService(next)); err == nil && len(added) > 0 {
 			err = taken().Check(policy.Directory().Rules(g.Group, id), added)
