@@ -47,7 +47,7 @@ func volumeWarning(v marathon.VolumeSet, permanent bool) string {
 	}
 	if permanent {
 		return text + ": its data stays behind, and the instance waits for a restore " +
-			"(it starts on an empty volume if it is selfReplicating, or has neither backups nor lost_volumes=wait)"
+			"(it starts on an empty volume if it is selfReplicating, or with lost_volumes=replace and no backups)"
 	}
 	return text + " and cannot move: it will be down until the node is reactivated (see --move-volumes)"
 }

@@ -105,6 +105,7 @@ func backUpService(c *cobra.Command, nodes *client.Client, args []string) error 
 	if err != nil {
 		return err
 	}
+	node := c.Flag("node").Value.String()
 	host, err := resolveNodeOrHost(c, nodes, args[0])
 	if err != nil {
 		return err
@@ -115,8 +116,8 @@ func backUpService(c *cobra.Command, nodes *client.Client, args []string) error 
 	}
 
 	name := volumeclient.PlainName(definition.Path(args[0], "/"))
-	if host != "" {
-		name += " on " + host
+	if node != "" {
+		name += " on " + node
 	}
 	return saveBackup(c, file, name, "the instance", func(data io.Writer) (wire.Result, error) {
 		return requestBackup(c, nodes, r, data)
