@@ -206,7 +206,7 @@ var mayImport = map[string][]string{
 	"node/volumes/wire":              {},
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"isolate/isolatetest", "node/volumes/tree"},
-	"node/volumes/archive":           {"node/volumes/tree"},
+	"node/volumes/archive":           {"node/volumes/tree", "node/volumes/backups"},
 	"node/frameworks/services/mover": {"node/volumes/archive", "node/volumes/encryption", "node/frameworks/services/protection", "offers/extension/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/extension/pool", "node/lib/elements"},
 	"node/volumes/csi/csinode":       {"node/master/agentguard", "offers/mesos", "node/frameworks/definition", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/extension/pool"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/extension/pool"},
@@ -263,7 +263,8 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/extension/fitness", "offers/extension/nodearch", "offers/extension/device", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/extension/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/extension/generation", "offers/tenant"},
-	"node/frameworks/services/marathon":     {"offers/extension/composelabel", "node/volumes/archive", "node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/extension/tasklabel", "node/lib/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
+	"node/frameworks/storage/restore":       {"node/frameworks/definition", "node/frameworks/placement", "node/frameworks/services", "node/volumes/backups"},
+	"node/frameworks/services/marathon":     {"node/frameworks/storage/restore", "offers/extension/composelabel", "node/volumes/archive", "node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/extension/tasklabel", "node/lib/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"offers/extension/tasklabel", "offers/extension/nodearch", "offers/extension/composelabel", "node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/tenant"},
 	"node/frameworks/kubernetes":            {"offers/extension/fitness", "offers/extension/nodearch", "offers/tenant", "offers/claim", "offers/extension/pool", "node/frameworks/runner/driver", "offers/acl", "offers/extension/generation", "offers/mesos", "offers/extension/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
@@ -326,6 +327,7 @@ var pureFolders = []string{
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
 	"telemetry/workload", "node/frameworks/services/instance", "node/frameworks/services/recovery",
 	"node/frameworks/services/protection", "node/netmap/dnsname", "node/problems/tolerance",
+	"node/frameworks/storage/restore",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.

@@ -21,7 +21,7 @@ var warningSources = regexp.MustCompile(`^(cmd/muster/(compose|deffile|desired|i
 	`nodewarnings|secret|service|serviceclient|snapshots|tasks|volume|volumeclient)/|` +
 	`cmd/muster/cluster/(effects|leave|leavevolumes|members|removal|replace|volumewarning)\.go|` +
 	`cmd/muster/daemon/snapshot\.go|node/secrets/change\.go|node/problems/nodewarnings\.go|` +
-	`node/frameworks/(definition|jobs|placement|services)/)`)
+	`node/frameworks/(definition|jobs|placement|services|storage)/)`)
 
 // warningFragments lists the texts that are no warnings by themselves. Another test checks Compose's ignored keys.
 var warningFragments = []string{

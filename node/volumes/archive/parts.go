@@ -1,34 +1,24 @@
 package archive
 
 import (
-	"fmt"
-	"path"
 	"slices"
-	"strings"
+
+	"muster/node/volumes/backups"
 )
 
-// Part identifies the volumes of one instance, or one group volume. An archive has a part for each of those that have
-// a common writer.
-type Part struct {
-	Service string `json:"service,omitempty"` // the ID of a service, or of a group volume as in /shop/@uploads
-	Index   int    `json:"index,omitempty"`
-}
-
-func (p Part) isGroupVolume() bool { return strings.HasPrefix(path.Base(p.Service), "@") }
-
-// HasNameOf reports whether two parts have the same name, in any group.
-func (p Part) HasNameOf(other Part) bool { return path.Base(p.Service) == path.Base(other.Service) }
+// Part identifies the volumes of one instance, or one group volume.
+type Part = backups.Part
 
 func (m Manifest) partOf(v Volume) Part {
 	if v.Service == "" {
-		return Part{m.Service, m.Index}
+		return Part{Service: m.Service, Index: m.Index}
 	}
 	return v.Part
 }
 
 // Parts returns the parts of an archive, beginning with the one for which the backup was requested.
 func (m Manifest) Parts() []Part {
-	parts := []Part{{m.Service, m.Index}}
+	parts := []Part{{Service: m.Service, Index: m.Index}}
 	seen := map[Part]bool{parts[0]: true}
 	for _, v := range m.Volumes {
 		if p := m.partOf(v); !seen[p] {
@@ -39,66 +29,12 @@ func (m Manifest) Parts() []Part {
 	return parts
 }
 
-// PartFor returns the part from which a target is restored. That is the one with its name, or else one of its kind.
-// Among several, only the first part of the archive is chosen, because a user has named it.
-func (m Manifest) PartFor(target Part) (Part, error) {
-	parts := m.Parts()
-	for _, matches := range []func(Part) bool{
-		func(p Part) bool { return p.HasNameOf(target) && p.Index == target.Index },
-		target.HasNameOf,
-		func(p Part) bool { return p.isGroupVolume() == target.isGroupVolume() },
-	} {
-		first := slices.IndexFunc(parts, matches)
-		if first < 0 {
-			continue
-		}
-		others := parts[first+1:]
-		if second := slices.IndexFunc(others, matches); first > 0 && second >= 0 {
-			return Part{}, fmt.Errorf("the backup has several volumes that could replace %s, such as %.100q and %.100q: "+
-				"restore it under its original names, in any group", target.Service, parts[first].Service, others[second].Service)
-		}
-		return parts[first], nil
-	}
-	return parts[0], nil
-}
-
-// Select returns the manifest with only the volumes of PartFor.
+// Select returns the manifest with only the volumes of backups.PartFor.
 func (m Manifest) Select(target Part) (Manifest, error) {
-	part, err := m.PartFor(target)
+	part, err := backups.PartFor(m.Parts(), target)
 	if err != nil {
 		return m, err
 	}
 	m.Volumes = slices.DeleteFunc(slices.Clone(m.Volumes), func(v Volume) bool { return m.partOf(v) != part })
 	return m, nil
-}
-
-// Match returns the targets that are restored from an archive, and the parts that none of them gets. A user has named
-// the first target. The others need a part with their name, unless all volumes were renamed.
-func (m Manifest) Match(targets []Part) (matched, unused []Part, _ error) {
-	parts := m.Parts()
-	renamed := !slices.ContainsFunc(targets, func(t Part) bool { return slices.ContainsFunc(parts, t.HasNameOf) })
-	restoredTo := map[Part]Part{}
-	for n, target := range targets {
-		part, err := m.PartFor(target)
-		if err != nil && n == 0 {
-			return nil, nil, err
-		}
-		fits := part.HasNameOf(target) || (renamed && part.isGroupVolume() == target.isGroupVolume())
-		if err != nil || (n > 0 && !fits) {
-			continue
-		}
-		if other, taken := restoredTo[part]; taken {
-			return nil, nil, fmt.Errorf("the backup has no separate data for %s (index %d) and %s (index %d)",
-				other.Service, other.Index, target.Service, target.Index)
-		}
-		restoredTo[part] = target
-		matched = append(matched, target)
-	}
-
-	for _, p := range parts {
-		if _, taken := restoredTo[p]; !taken {
-			unused = append(unused, p)
-		}
-	}
-	return matched, unused, nil
 }

@@ -78,6 +78,9 @@ var anyName = regexp.MustCompile(`^[^/]+-\d+-\d{8}T\d{6}Z[^/]*\.tar\.zst$`)
 // IsName reports whether a text has the form of the name of any service's backup.
 func IsName(text string) bool { return anyName.MatchString(text) }
 
+// IsArchive reports whether a location names one archive, and not a directory of backups.
+func IsArchive(location string) bool { return strings.HasSuffix(location, extension) }
+
 // ForService returns a service's backups among the files of a directory, oldest first.
 func ForService(service string, names []string) (all []Backup) {
 	names = slices.Sorted(slices.Values(names))

@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
 
@@ -34,6 +35,11 @@ func (r BackupRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r
 
 // usesSchedule reports whether the backup has all settings of the scheduled ones.
 func (r BackupRequest) usesSchedule() bool { return !r.Download && r.To+r.Secret+r.KeySecret == "" }
+
+// planned returns the part of the request that decides which volumes the backup holds.
+func (r BackupRequest) planned(authorize restore.Authorizer) restore.BackupRequest {
+	return restore.BackupRequest{SingleVolume: r.singleVolume(), UsesSchedule: r.usesSchedule(), Authorize: authorize}
+}
 
 // BackupStatus describes the scheduled backups of one instance.
 type BackupStatus struct {
@@ -112,9 +118,11 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 func (a *API) backUpSources(
 	w http.ResponseWriter, r *http.Request, sources services.BackupSources, body BackupRequest, fromCopy bool,
 ) error {
-	var plan backupPlan
+	var plan restore.Backup
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
-		plan, err = a.planBackup(r, s, sources, body, fromCopy)
+		request := body.planned(a.authorizer(r, s))
+		request.FromCopy = fromCopy
+		plan, err = restore.PlanBackup(request, s, sources.Volumes)
 		return err
 	}); err != nil {
 		return err
@@ -122,13 +130,13 @@ func (a *API) backUpSources(
 	return a.streamBackup(w, r, plan, body)
 }
 
-func (a *API) streamBackup(w http.ResponseWriter, r *http.Request, plan backupPlan, body BackupRequest) error {
+func (a *API) streamBackup(w http.ResponseWriter, r *http.Request, plan restore.Backup, body BackupRequest) error {
 	to, err := a.backupTarget(r, plan, body)
 	if err != nil {
 		return err
 	}
 
-	warning := describeOmittedParts(plan.omitted)
+	warning := restore.DescribeOmittedParts(plan.Omitted)
 	if warning != "" {
 		warn(w, []string{warning})
 	}
@@ -140,10 +148,10 @@ func (a *API) streamBackup(w http.ResponseWriter, r *http.Request, plan backupPl
 }
 
 // backupTarget authorizes the key and the place of a backup.
-func (a *API) backupTarget(r *http.Request, plan backupPlan, body BackupRequest) (to mover.Target, _ error) {
-	keyOwner := plan.keyOwner
+func (a *API) backupTarget(r *http.Request, plan restore.Backup, body BackupRequest) (to mover.Target, _ error) {
+	keyOwner := plan.KeyOwner
 	if body.KeySecret != "" {
-		keyOwner = plan.owner
+		keyOwner = plan.Owner
 	}
 	keys, err := a.backupKeys(r, keyOwner, body.KeySecret, false)
 	if err != nil {
@@ -154,34 +162,38 @@ func (a *API) backupTarget(r *http.Request, plan backupPlan, body BackupRequest)
 		return to, nil
 	}
 
-	first := plan.parts[0]
+	first := plan.Parts[0]
 	if first.Copy.Instance != "" {
-		to.Store, err = a.storeForCopy(r, first.Copy, plan.owner, body)
+		to.Store, err = a.storeForCopy(r, first.Copy, plan.Owner, body)
 		return to, err
 	}
-	if err := a.confineBackup(r, plan.owner, body.To, body.Secret); err != nil {
+	if err := a.confineBackup(r, plan.Owner, body.To, body.Secret); err != nil {
 		return to, err
 	}
-	location, secret, err := backupLocation(plan.owner, "/to", body.To, body.Secret)
+	location, secret, err := restore.ResolveLocation(plan.Owner, "/to", body.To, body.Secret)
 	if err != nil {
 		return to, err
 	}
-	if to.Store, err = a.info.Volumes.Store(location, secret, plan.owner.ID, first.Volumes.Role); err != nil {
+	if to.Store, err = a.info.Volumes.Store(location, secret, plan.Owner.ID, first.Volumes.Role); err != nil {
 		return to, invalid("/secret", "%v", err)
 	}
 	return to, nil
 }
 
 func (a *API) runBackup(
-	r *http.Request, plan backupPlan, to mover.Target, progress func(wire.Progress), data *wire.Writer,
+	r *http.Request, plan restore.Backup, to mover.Target, progress func(wire.Progress), data *wire.Writer,
 ) (wire.Result, error) {
-	first := plan.parts[0]
+	first := plan.Parts[0]
 	switch {
-	case plan.separate != nil:
-		return a.info.Volumes.BackUpSet(r.Context(), plan.separate, progress)
-	case len(plan.parts) > 1:
-		result, err := a.info.Volumes.BackUpParts(r.Context(), plan.parts, to, progress, data)
-		result.Volumes = plan.covered
+	case plan.Separate != nil:
+		return a.info.Volumes.BackUpSet(r.Context(), plan.Separate, progress)
+	case len(plan.Parts) > 1:
+		var parts []mover.Part
+		for _, p := range plan.Parts {
+			parts = append(parts, mover.Part(p))
+		}
+		result, err := a.info.Volumes.BackUpParts(r.Context(), parts, to, progress, data)
+		result.Volumes = plan.Covered
 		return result, err
 	case first.Copy.Instance != "":
 		return a.info.Volumes.ArchiveCopy(r.Context(), first.Copy, to, progress, data)

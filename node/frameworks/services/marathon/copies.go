@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
 
@@ -112,9 +113,9 @@ func (a *API) backUpCopy(w http.ResponseWriter, r *http.Request, service string,
 		}
 	}
 
-	var plan backupPlan
+	var plan restore.Backup
 	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) error {
-		plan = a.planBackupOfCopy(r, s, v, body)
+		plan = restore.PlanBackupOfCopy(body.planned(a.authorizer(r, s)), s, v)
 		return nil
 	}); err != nil {
 		return err
@@ -127,7 +128,7 @@ func (a *API) storeForCopy(r *http.Request, v services.VolumeSet, owner *definit
 	if err := a.confineBackup(r, owner, body.To, body.Secret); err != nil {
 		return nil, err
 	}
-	location, secret, err := backupLocation(owner, "/to", body.To, body.Secret)
+	location, secret, err := restore.ResolveLocation(owner, "/to", body.To, body.Secret)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage/restore"
 	"muster/offers/acl"
 	"muster/offers/tenant"
 )
@@ -220,7 +221,7 @@ func (a *API) confineNode(r *http.Request, path string, n placement.Node) error 
 
 // confineStored is like confineBackup, but also lets a user read any of the service's own scheduled backups.
 func (a *API) confineStored(r *http.Request, service *definition.App, location, secret string) error {
-	if isOwnBackup(service, location, secret) {
+	if restore.IsOwnBackup(service, location, secret) {
 		return nil
 	}
 	return a.confineBackup(r, service, location, secret)

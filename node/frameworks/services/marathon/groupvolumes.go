@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
 
@@ -31,7 +32,7 @@ func (a *API) backUpGroupVolume(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if len(omitted) > 0 {
-		warn(w, []string{describeOmittedParts(omitted)})
+		warn(w, []string{restore.DescribeOmittedParts(omitted)})
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
 		return a.info.Volumes.BackUpGroupVolume(r.Context(), t, progress, data)
@@ -54,7 +55,7 @@ func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
 		result, err := a.info.Volumes.RestoreGroupVolume(r.Context(), t, progress, StreamWithIdleTimeout(w, r))
-		result.Warning = describeOmission(omitted)
+		result.Warning = restore.DescribeOmission(omitted)
 		return result, err
 	})
 }
@@ -101,7 +102,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 		return t, err
 	}
 	if location != "" {
-		if _, _, err := backupLocation(owner, "/"+place, location, secret); err != nil {
+		if _, _, err := restore.ResolveLocation(owner, "/"+place, location, secret); err != nil {
 			return t, err
 		}
 		if t.Store, err = a.info.Volumes.Store(location, secret, owner.ID, ""); err != nil {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
@@ -50,6 +50,8 @@ type MoveRequest struct {
 	// same writer.
 	GroupVolumes *bool `json:"groupVolumes,omitempty"`
 }
+
+func (r MoveRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r.GroupVolumes }
 
 // Move is a move or a restore.
 type Move struct {
@@ -158,25 +160,9 @@ func (a *API) mayUseVolumes(r *http.Request, s *services.Scheduler, verb, servic
 	return a.confineVolumes(r, s, service)
 }
 
-// backupLocation applies the service's defaults to the location of backups and its secret, and validates them.
-func backupLocation(a *definition.App, field, location, secret string) (string, string, error) {
-	if a.Backup == nil && location == "" {
-		return "", "", invalid(field, "%s has no backup field, so give a file or s3://BUCKET/PREFIX", a.ID)
-	}
-	if a.Backup != nil {
-		if location = cmp.Or(location, a.Backup.To); strings.HasPrefix(location, definition.S3Scheme) {
-			secret = cmp.Or(secret, a.Backup.Secret)
-		}
-	}
-	switch err, isS3 := definition.CheckBackupLocation(location), strings.HasPrefix(location, definition.S3Scheme); {
-	case err != nil:
-		return "", "", invalid(field, "%.100q %v", location, err)
-	case isS3 && secret == "":
-		return "", "", invalid("/secret", "%s needs credentials: name their secret with --secret", location)
-	case !isS3 && secret != "":
-		return "", "", invalid("/secret", "got %.100q, but only S3 needs credentials", secret)
-	}
-	return location, secret, nil
+// authorizer returns mayUseVolumes for a function that runs on the scheduler's goroutine.
+func (a *API) authorizer(r *http.Request, s *services.Scheduler) restore.Authorizer {
+	return func(verb, id string) error { return a.mayUseVolumes(r, s, verb, id) }
 }
 
 // startMove serves POST /v2/moves.
@@ -188,7 +174,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	feature.ReportChanged(r.Context(), body.Service)
 	request := services.MoveRequest{
 		Kind: cmp.Or(body.Kind, protection.Relocation), Service: definition.Path(body.Service, "/"), Index: body.Index,
-		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "", KeySecret: body.KeySecret,
+		Agent: body.AgentID, WithinQuota: a.grant(r).Group != "",
 	}
 	switch {
 	case request.Kind != protection.Relocation && request.Kind != protection.Restore && request.Kind != protection.Recovery:
@@ -205,7 +191,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return invalid("/host", "got %.100q, but it applies only to a restore", body.Host)
 	}
 	if request.Kind == protection.Restore {
-		return a.startRestore(w, r, request, body)
+		return a.startRestore(w, r, body)
 	}
 	if request.Kind == protection.Recovery {
 		request.OnDamage = protection.DamagePolicy(body.Force)
@@ -230,12 +216,11 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, a.moveOf(m))
 }
 
-// startFromCopy starts a recovery or an attachment. It first asks the instance's node for the volumes, because the
-// scheduler notices a lost node late, and a failed disk never.
+// startFromCopy starts a recovery or an attachment. It first asks the nodes for the volumes that it would replace.
 func (a *API) startFromCopy(
 	w http.ResponseWriter, r *http.Request, request services.MoveRequest,
 ) (protection.Move, error) {
-	var affected []services.VolumeSet
+	var probed []services.VolumeSet
 	authorize := func(s *services.Scheduler) error {
 		request.Service = s.VolumeID(request.Service)
 		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, "change", id) }
@@ -243,13 +228,13 @@ func (a *API) startFromCopy(
 	}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err = authorize(s); err == nil {
-			affected, err = s.AffectedVolumes(request)
+			probed, err = restore.VolumesToProbe(request, s)
 		}
 		return err
 	}); err != nil {
 		return protection.Move{}, err
 	}
-	request.AllUnavailable = a.findUnavailable(r.Context(), affected)
+	request.AllUnavailable = a.findUnavailable(r.Context(), probed)
 	if err := r.Context().Err(); err != nil { // a canceled check says nothing about the node
 		return protection.Move{}, err
 	}
@@ -278,7 +263,7 @@ func (a *API) findUnavailable(ctx context.Context, all []services.VolumeSet) []s
 	var checks sync.WaitGroup
 	for n, v := range all {
 		checks.Go(func() {
-			if v.Instance != "" && v.State != services.Lost && !a.info.Volumes.Available(ctx, v.Reservation) {
+			if !a.info.Volumes.Available(ctx, v.Reservation) {
 				ids[n] = v.Instance
 			}
 		})

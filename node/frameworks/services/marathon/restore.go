@@ -1,189 +1,162 @@
 package marathon
 
 import (
+	"bytes"
 	"cmp"
-	"fmt"
+	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
-	"muster/node/volumes/wire"
+	"muster/node/frameworks/storage/restore"
+	"muster/node/volumes/archive"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/encryption"
 )
 
-// startRestore restores all volumes of a writer from one instant, unless the request asks for a single volume.
-func (a *API) startRestore(
-	w http.ResponseWriter, r *http.Request, request services.MoveRequest, body MoveRequest,
-) error {
-	var set restoreSet
-	var setErr error // does not apply to an archive that has all volumes
-	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) (err error) {
-		request.Service = s.VolumeID(request.Service)
-		if err := a.mayUseVolumes(r, s, protection.Restore, request.Service); err != nil {
-			return err
-		}
-		if request.Index, err = selectIndex(s, request.Service, request.Index, body.Host); err != nil {
-			return err
-		}
-		set, setErr = readRestoreSet(s, request)
-		body.From = set.locate(s.App(request.Service), body.From)
-		return nil
-	}); err != nil {
-		return err
+// startRestore fetches what package restore needs for its plan, and starts that.
+func (a *API) startRestore(w http.ResponseWriter, r *http.Request, body MoveRequest) error {
+	request := restore.Request{
+		Service: definition.Path(body.Service, "/"), Index: body.Index, Host: body.Host, Agent: body.AgentID,
+		From: body.From, Secret: body.Secret, KeySecret: body.KeySecret, Upload: body.Upload, HasHead: len(body.Head) > 0,
+		SingleVolume: body.singleVolume(), WithinQuota: a.grant(r).Group != "",
 	}
+	var fetched restore.Listings
+	for {
+		machines := a.currentMachines(r)
+		var plan restore.Decision
+		var m protection.Move
+		if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
+			request.Access = restoreAccess{a, r, s}
+			plan, err = restore.Plan(request, s, fetched)
+			if err != nil || plan.Need != nil {
+				return err
+			}
+			m, err = s.StartMove(now, plan.Move, machines)
+			return err
+		}); err != nil {
+			return err
+		}
 
-	whole, err := a.inspectArchive(r, request, body)
-	switch {
-	case err != nil:
-		return err
-	case whole != nil:
-		return a.restoreParts(w, r, request, whole, set)
-	case body.Upload != "" || body.singleVolume():
-		set = nil
-	case setErr != nil:
-		return setErr
+		if plan.Need == nil {
+			warn(w, plan.Warnings)
+			out := a.moveOf(m)
+			out.Warning = strings.Join(plan.Warnings, "; ")
+			return write(w, http.StatusOK, out)
+		}
+		if err := a.fetchForRestore(r, *plan.Need, body, &fetched); err != nil {
+			return err
+		}
 	}
-	return a.restoreArchives(w, r, request, body, set)
 }
 
-// restoreArchives restores each volume of a set from its own backups. Without a set, it restores the named volume.
-func (a *API) restoreArchives(
-	w http.ResponseWriter, r *http.Request, request services.MoveRequest, body MoveRequest, set restoreSet,
-) error {
-	parts, err := set.chooseBackups(body, a.backupLister(r))
+func (a *API) fetchForRestore(r *http.Request, need restore.Need, body MoveRequest, into *restore.Listings) error {
+	if need.Directory != nil {
+		all, err := a.listDirectory(r, *need.Directory)
+		if err != nil {
+			return err
+		}
+		into.AddDirectory(*need.Directory, all)
+		return nil
+	}
+
+	m, err := a.readManifest(r, *need.Archive, body)
 	if err != nil {
 		return err
 	}
-
-	machines := a.currentMachines(r)
-	var m protection.Move
-	var omitted services.Omission
-	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
-		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, protection.Restore, id) }
-		if err := request.Authorize(request.Service); err != nil {
-			return err
-		}
-		request.Parts = parts
-		if err := a.prepareRestore(r, s, &request, body); err != nil {
-			return err
-		}
-		if omitted, err = s.RestoreOmission(request); err != nil {
-			return err
-		}
-		if parts == nil && !body.singleVolume() && len(omitted.AtRisk) > 0 {
-			unread := body.Upload != "" && len(body.Head) == 0
-			return errIncompleteArchive(request.Service, omitted, unread)
-		}
-		m, err = s.StartMove(now, request, machines)
-		return err
-	}); err != nil {
-		return err
-	}
-	return a.writeRestore(w, m, describeOmission(omitted.Volumes))
-}
-
-// writeRestore responds with a restore that has started. Warnings may be empty.
-func (a *API) writeRestore(w http.ResponseWriter, m protection.Move, warnings ...string) error {
-	warnings = slices.DeleteFunc(warnings, func(text string) bool { return text == "" })
-	warn(w, warnings)
-	out := a.moveOf(m)
-	out.Warning = strings.Join(warnings, "; ")
-	return write(w, http.StatusOK, out)
-}
-
-func (r MoveRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r.GroupVolumes }
-
-// stopCommands returns the quoted commands that stop some services. They do not wait, because a node may be down.
-func stopCommands(ids []string) string {
-	var commands []string
-	for _, id := range ids {
-		commands = append(commands, "`muster service scale "+id+" 0 --wait=false`")
-	}
-	return strings.Join(commands, " and ")
-}
-
-// errIncompleteArchive rejects a restore. unread means that the client has not sent the archive's manifest.
-func errIncompleteArchive(service string, o services.Omission, unread bool) error {
-	cause := "lacks a volume"
-	if unread {
-		cause += " or was sent without the field head"
-	}
-	return invalid("/from", "the archive of %s %[5]s, so %[2]s would start on it with the current data of %s, "+
-		"which can corrupt a database. Nothing was changed. To restore all volumes from one instant, name a backup that "+
-		"`muster volume show %[1]s` lists. To restore them from separate archives, first run %[4]s. To restore only this "+
-		"one, add --single-volume", service, strings.Join(o.AtRisk, " and "), strings.Join(o.Volumes, ", "),
-		stopCommands(o.AtRisk), cause)
-}
-
-// describeOmission returns the warning for a restore that leaves some volumes of a writer as they are, or "".
-func describeOmission(volumes []string) string {
-	if len(volumes) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the restore omits other volumes of the same writer, so its data is from different times: %s",
-		strings.Join(volumes, ", "))
-}
-
-// prepareRestore authorizes the sources of a restore, and applies the defaults to them.
-func (a *API) prepareRestore(
-	r *http.Request, s *services.Scheduler, request *services.MoveRequest, body MoveRequest,
-) (err error) {
-	if request.Parts == nil {
-		request.Archive, request.Secret, err = a.restoreSource(r, s, *request, body)
-		return err
-	}
-	for n := range request.Parts {
-		p := &request.Parts[n]
-		if err := request.Authorize(p.Service); err != nil {
-			return err
-		}
-		one := services.MoveRequest{Kind: protection.Restore, Service: p.Service, Index: &p.Index}
-		body.From, body.Secret = p.Archive, p.Secret
-		if p.Archive, p.Secret, err = a.restoreSource(r, s, one, body); err != nil {
-			return err
-		}
-	}
+	into.AddManifest(*need.Archive, m)
 	return nil
 }
 
-// restoreSource returns the location from which one volume is restored, and its secret. Both are empty for an upload.
-func (a *API) restoreSource(
-	r *http.Request, s *services.Scheduler, request services.MoveRequest, body MoveRequest,
-) (location, secret string, err error) {
-	owner := a.archiveOwner(r, s, request.Service, body.From)
-	if err := a.confineStored(r, owner, body.From, body.Secret); err != nil {
-		return "", "", err
+func (a *API) listDirectory(r *http.Request, d restore.Directory) (all []backups.Backup, _ error) {
+	from, err := a.backupSource(r, d.Service, d.Location, d.Secret, "")
+	if err != nil {
+		return nil, err
 	}
-	if _, err := s.AffectedVolumes(request); err != nil {
-		return "", "", err
+	stored, _, err := a.info.Volumes.StoredBackups(r.Context(), from.nodes, d.Service, from.store)
+	if err != nil {
+		return nil, invalid("/from", "failed to list the backups of the writer's volumes in %s: %v",
+			from.store.Location, err)
 	}
-	if body.Upload == "" {
-		if location, secret, err = backupLocation(owner, "/from", body.From, body.Secret); err != nil {
-			return "", "", err
-		}
+	for _, b := range stored {
+		all = append(all, b.Backup)
 	}
-	if secret != "" {
-		if _, err := a.info.Volumes.Store(location, secret, request.Service, owner.Role); err != nil {
-			return "", "", invalid("/secret", "%v", err)
-		}
-	}
-	return location, secret, a.checkRestoreKey(r, owner, body)
+	return all, nil
 }
 
-// locate returns the location of a backup that a request gives by its name only, and any other text unchanged. named is
-// the definition of the service or volume in the request, or nil.
-func (set restoreSet) locate(named *definition.App, from string) string {
-	if strings.Contains(from, "/") || !strings.HasSuffix(from, wire.Extension) {
-		return from
+// readManifest authorizes and reads the beginning of a stored archive, or that of the upload in a request.
+func (a *API) readManifest(
+	r *http.Request, source restore.Archive, body MoveRequest,
+) (found restore.Manifest, _ error) {
+	head, field := body.Head, "/head"
+	if source.Location != "" {
+		field = "/from"
+		from, err := a.backupSource(r, source.Owner.ID, source.Location, source.Secret, "")
+		if err != nil {
+			return found, err
+		}
+		head, err = a.info.Volumes.ReadHead(r.Context(), from.nodes, source.Owner.ID, from.store)
+		if err != nil {
+			return found, invalid(field, "%s: %v", source.Location, err)
+		}
+		found.Location = from.store.Location
+		found.Secret = from.secret
 	}
-	if v, _ := set.ownerOf(from); v != nil {
-		return joinLocation(v.place, from)
+
+	plain, err := encryption.Decrypt(bytes.NewReader(head), nil)
+	if errors.Is(err, encryption.ErrKey) {
+		keys, keyErr := a.backupKeys(r, source.KeyOwner, body.KeySecret, source.Foreign)
+		if keyErr != nil {
+			return found, keyErr
+		}
+		found.KeySecret = cmp.Or(body.KeySecret, restore.KeySecretOf(source.KeyOwner))
+		plain, err = encryption.Decrypt(bytes.NewReader(head), keys.Identities)
 	}
-	if backup := cmp.Or(named, &definition.App{}).Backup; backup != nil {
-		return joinLocation(backup.To, from)
+	if errors.Is(err, encryption.ErrKey) {
+		return found, invalid("/keySecret", "%v: store its key with `muster secret set NAME < FILE`, and pass "+
+			"--key-secret NAME", err)
 	}
-	return from
+	if err != nil {
+		return found, invalid(field, "%v", err)
+	}
+
+	m, err := archive.ReadManifest(plain)
+	if err != nil {
+		return found, invalid(field, "%v", err)
+	}
+	found.Parts = m.Parts()
+	return found, nil
+}
+
+// restoreAccess implements restore.Access for a request. Its methods run on the scheduler's goroutine.
+type restoreAccess struct {
+	api       *API
+	request   *http.Request
+	scheduler *services.Scheduler
+}
+
+func (c restoreAccess) MayUse(verb, id string) error {
+	return c.api.mayUseVolumes(c.request, c.scheduler, verb, id)
+}
+
+func (c restoreAccess) MayRead(owner *definition.App, location, secret string) error {
+	return c.api.confineStored(c.request, owner, location, secret)
+}
+
+func (c restoreAccess) MayDecrypt(owner *definition.App, keySecret string, foreign bool) error {
+	_, err := c.api.backupKeys(c.request, owner, keySecret, foreign)
+	return err
+}
+
+func (c restoreAccess) CheckCredentials(location, secret, service, role string) error {
+	_, err := c.api.info.Volumes.Store(location, secret, service, role)
+	return err
+}
+
+func (c restoreAccess) CheckKey(keySecret, service, role string) error {
+	_, err := c.api.info.Volumes.Keys(keySecret, service, role)
+	return err
 }

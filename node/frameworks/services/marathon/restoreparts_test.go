@@ -88,16 +88,6 @@ func TestDownloadOfVolumesOnTwoNodesIsRejected(t *testing.T) {
 	expect(t, api, exchange{"POST /v2/backups", download, 422, "/shop/files (it is on a)"})
 }
 
-func TestArchiveIsEncryptedIfAnyPartHasAKey(t *testing.T) {
-	api := apiWithWriter(t, `"backup":{"schedule":"0 3 * * *","to":"/backups","keySecret":"key"}`, nil)
-	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
-		if got := keySecretOf(keyOwnerOf(s, []string{"/shop/@cache", "/shop/db"})); got != "key" {
-			t.Errorf("got the key %q", got)
-		}
-		return nil
-	})
-}
-
 func TestUndatedCopyOfALostVolumeIsNotAttachedAlone(t *testing.T) {
 	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = true })
 	api.info.Volumes = nil // no node can be asked

@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
 
@@ -56,13 +57,14 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		if err := a.mayUseVolumes(r, s, "read the backups of", service); err != nil {
 			return err
 		}
-		owner = a.archiveOwner(r, s, service, location) // a placeholder if the backups have outlived their service
+		// The owner is a placeholder if the backups have outlived their service.
+		owner = restore.ArchiveOwner(s, a.authorizer(r, s), service, location)
 		service = owner.ID
 		if err := a.confineStored(r, owner, location, secret); err != nil {
 			return err
 		}
 		sets = s.Volumes(nil)
-		location, secret, err = backupLocation(owner, "/from", location, secret)
+		location, secret, err = restore.ResolveLocation(owner, "/from", location, secret)
 		sets = slices.DeleteFunc(sets, func(v services.VolumeSet) bool {
 			return v.Service != service || secret != "" && !takesBackups(s, owner, v.Agent)
 		})
@@ -187,7 +189,7 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	keys, err := a.backupKeys(r, from.owner, body.KeySecret, !isOwnBackup(from.owner, body.From, body.Secret))
+	keys, err := a.backupKeys(r, from.owner, body.KeySecret, !restore.IsOwnBackup(from.owner, body.From, body.Secret))
 	if err == nil && len(keys.Identities) > 0 {
 		from.nodes, err = a.keyReaders(r, from, body.AgentID)
 	}

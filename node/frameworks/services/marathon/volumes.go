@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
 
@@ -159,24 +160,30 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	request := services.MoveRequest{
-		Kind: protection.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
-		WithinQuota: a.grant(r).Group != "", OnDamage: protection.DamagePolicy(flag(r, "force", false)),
+	request := restore.AttachRequest{
+		Copy: id, Index: index, SingleVolume: !flag(r, "groupVolumes", true),
+		OnDamage: protection.DamagePolicy(flag(r, "force", false)), WithinQuota: a.grant(r).Group != "",
 	}
-	if request.Parts, err = a.planAttachment(w, r, request); err != nil {
-		return err
-	}
-	err = a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
-		if request.Parts != nil {
-			return services.ErrNeedsMove
+	machines := a.currentMachines(r)
+	var plan restore.Attachment
+	err = a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
+		request.Authorize = a.authorizer(r, s)
+		plan, err = restore.PlanAttachment(request, s, machines)
+		if err != nil {
+			return err
 		}
-		return a.attachInPlace(r, s, now, request, machines)
+		return plan.AttachInPlace(now, s, machines)
 	})
-	if !errors.Is(err, services.ErrNeedsMove) || a.info.Volumes == nil {
+	needsMove := errors.Is(err, services.ErrNeedsMove) && a.info.Volumes != nil
+	if err != nil && !needsMove {
 		return err
+	}
+	warn(w, plan.Warnings)
+	if !needsMove {
+		return write(w, http.StatusOK, map[string]string{"instanceId": id})
 	}
 
-	m, err := a.startFromCopy(w, r, request)
+	m, err := a.startFromCopy(w, r, plan.Move)
 	if err != nil {
 		return err
 	}

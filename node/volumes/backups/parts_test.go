@@ -1,4 +1,4 @@
-package archive
+package backups
 
 import (
 	"fmt"
@@ -25,13 +25,9 @@ func TestPartsAreMatchedByNameAndThenByKind(t *testing.T) {
 		{"/a/db /a/@x /a/@y", "/a/@z", "several volumes"},
 	} {
 		parts := partsNamed(c.archive)
-		m := Manifest{Service: parts[0].Service, Index: parts[0].Index, Volumes: []Volume{{}}}
-		for _, p := range parts[1:] {
-			m.Volumes = append(m.Volumes, Volume{Part: p})
-		}
-		matched, unused, err := m.Match(partsNamed(c.targets))
+		matched, unused, err := MatchParts(parts, partsNamed(c.targets))
 		for n := 0; n < len(matched) && err == nil; n++ {
-			matched[n], err = m.PartFor(matched[n])
+			matched[n], err = PartFor(parts, matched[n])
 		}
 		if got := fmt.Sprint(matched, unused, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s into %s: got %s, want %s", c.archive, c.targets, got, c.want)

@@ -1,9 +1,9 @@
-package marathon
+package restore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -12,11 +12,10 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/volumes/backups"
-	"muster/node/volumes/wire"
 )
 
-// A restoreSet has the volumes that are restored from one instant: see services.Scheduler.RestoreSet. This file matches
-// their backups by time, which is necessary if each has its own archive.
+// A restoreSet has the volumes that are restored from one instant: see Catalog.RestoreSet. This file matches their
+// backups by time, which is necessary if each has its own archive.
 //
 // Each move stores the full name of its backup, so a later leader restores the same instant.
 type restoreSet []restoredVolume
@@ -28,63 +27,57 @@ type restoredVolume struct {
 	query backups.Query // for its backups of any lineage
 }
 
-func readRestoreSet(s *services.Scheduler, r services.MoveRequest) (set restoreSet, _ error) {
-	parts, err := s.RestoreSet(r.Service, r.Index)
+func readSet(c Catalog, service string, index *int) (set restoreSet, _ error) {
+	parts, err := c.RestoreSet(service, index)
 	for _, p := range parts {
 		set = append(set, restoredVolume{
 			RestorePart: p,
-			name:        s.PlainNames(p.Service),
-			place:       s.App(p.Service).Backup.To,
-			query:       backups.Query{Index: p.Index, Node: s.BackupQuery(p.Service, p.Index).Node},
+			name:        c.PlainNames(p.Service),
+			place:       c.App(p.Service).Backup.To,
+			query:       backups.Query{Index: p.Index, Node: c.BackupQuery(p.Service, p.Index).Node},
 		})
 	}
 	return set, err
 }
 
-// A backupLister lists a volume's backups in the directory in its Archive, or else in its backup.to, oldest first.
-type backupLister func(services.RestorePart) ([]backups.Backup, error)
-
-func (a *API) backupLister(r *http.Request) backupLister {
-	return func(p services.RestorePart) (all []backups.Backup, _ error) {
-		from, err := a.backupSource(r, p.Service, p.Archive, p.Secret, "")
-		if err != nil {
-			return nil, err
-		}
-		stored, _, err := a.info.Volumes.StoredBackups(r.Context(), from.nodes, p.Service, from.store)
-		if err != nil {
-			return nil, invalid("/from", "failed to list the backups of the writer's volumes in %s: %v",
-				from.store.Location, err)
-		}
-		for _, b := range stored {
-			all = append(all, b.Backup)
-		}
-		return all, nil
+// locate returns the location of a backup that a request gives by its name only, and any other text unchanged. named is
+// the definition of the service or volume in the request, or nil.
+func (set restoreSet) locate(named *definition.App, from string) string {
+	if strings.Contains(from, "/") || !backups.IsArchive(from) {
+		return from
 	}
+	if v, _ := set.ownerOf(from); v != nil {
+		return joinLocation(v.place, from)
+	}
+	if backup := cmp.Or(named, &definition.App{}).Backup; backup != nil {
+		return joinLocation(backup.To, from)
+	}
+	return from
 }
 
 // chooseBackups returns the source of each volume. It returns nil if the request names an archive of anything else.
-func (set restoreSet) chooseBackups(body MoveRequest, list backupLister) ([]services.RestorePart, error) {
+func (set restoreSet) chooseBackups(r Request, fetched Listings) ([]services.RestorePart, error) {
 	if len(set) == 0 {
 		return nil, nil
 	}
-	directory, file := body.From, ""
-	if strings.HasSuffix(body.From, wire.Extension) {
-		directory, file = path.Split(body.From)
+	directory, file := r.From, ""
+	if backups.IsArchive(r.From) {
+		directory, file = path.Split(r.From)
 		directory = strings.TrimSuffix(directory, "/")
 	}
-	if body.From == "" {
+	if r.From == "" {
 		directory = set[0].place
 	}
-	scheduled := set.setDirectory(directory, body.Secret)
+	scheduled := set.setDirectory(directory, r.Secret)
 
 	var err error
 	switch owner, named := set.ownerOf(file); {
 	case owner != nil:
-		err = set.chooseInstant(owner, named, body, list)
+		err = set.chooseInstant(owner, named, r, fetched)
 	case file != "":
 		return nil, nil
 	case !scheduled && len(set) > 1: // otherwise the worker chooses the latest backup of the live data
-		err = set.chooseLatest(list)
+		err = set.chooseLatest(fetched)
 	}
 	if err != nil {
 		return nil, err
@@ -125,28 +118,26 @@ func (set restoreSet) ownerOf(file string) (*restoredVolume, backups.Backup) {
 }
 
 // chooseInstant gives each volume its backup of the same instant as the named one.
-func (set restoreSet) chooseInstant(
-	owner *restoredVolume, named backups.Backup, body MoveRequest, list backupLister,
-) error {
+func (set restoreSet) chooseInstant(owner *restoredVolume, named backups.Backup, r Request, fetched Listings) error {
 	if len(set) == 1 {
-		owner.Archive = body.From
+		owner.Archive = r.From
 		return nil
 	}
-	all, err := list(owner.RestorePart)
+	all, err := owner.list(fetched)
 	if err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(all, func(b backups.Backup) bool { return b.Name() == named.Name() }) {
-		return invalid("/from", "%s was not found: see `muster volume show %s`", body.From, owner.name)
+		return invalid("/from", "%s was not found: see `muster volume show %s`", r.From, owner.name)
 	}
-	owner.Archive = body.From
+	owner.Archive = r.From
 
 	for n := range set {
 		v := &set[n]
 		if v == owner {
 			continue
 		}
-		if all, err = list(v.RestorePart); err != nil {
+		if all, err = v.list(fetched); err != nil {
 			return err
 		}
 		if v.query.Node != "" && named.Node != "" {
@@ -161,7 +152,7 @@ func (set restoreSet) chooseInstant(
 			return invalid("/from", "%s has the same writer as %s, but %s from %s in %s. Nothing was changed. "+
 				"Choose another backup from `muster volume show %[2]s`. To restore only %[2]s, although its data will not "+
 				"match, run %[6]s",
-				v.name, owner.name, problem, named.Time.Format(time.RFC3339), v.directory(), owner.singleVolumeCommand(body))
+				v.name, owner.name, problem, named.Time.Format(time.RFC3339), v.directory(), owner.singleVolumeCommand(r))
 		}
 		v.Archive = joinLocation(v.directory(), b.File())
 	}
@@ -169,11 +160,11 @@ func (set restoreSet) chooseInstant(
 }
 
 // chooseLatest gives each volume its backup of the latest instant that all have.
-func (set restoreSet) chooseLatest(list backupLister) error {
+func (set restoreSet) chooseLatest(fetched Listings) error {
 	var listings []backups.Listing
 	var names []string
 	for _, v := range set {
-		all, err := list(v.RestorePart)
+		all, err := v.list(fetched)
 		if err != nil {
 			return err
 		}
@@ -192,6 +183,11 @@ func (set restoreSet) chooseLatest(list backupLister) error {
 	return nil
 }
 
+// list returns the volume's backups in the directory in its Archive, or else in its backup.to, oldest first.
+func (v restoredVolume) list(fetched Listings) ([]backups.Backup, error) {
+	return fetched.directory(Directory{Service: v.Service, Location: v.Archive, Secret: v.Secret})
+}
+
 // directory returns where the volume's backups are, until one has been chosen.
 func (v restoredVolume) directory() string {
 	if v.Archive != "" {
@@ -200,22 +196,18 @@ func (v restoredVolume) directory() string {
 	return v.place
 }
 
-func joinLocation(directory, file string) string {
-	return strings.TrimSuffix(directory, "/") + "/" + file
-}
-
 // singleVolumeCommand returns the command that restores only this volume from the backup in a request.
-func (v restoredVolume) singleVolumeCommand(body MoveRequest) string {
-	from := body.From
+func (v restoredVolume) singleVolumeCommand(r Request) string {
+	from := r.From
 	if !strings.HasPrefix(from, definition.S3Scheme) {
 		from = "node:" + from
 	}
 	command := fmt.Sprintf("muster volume restore %s %s --index %d --single-volume", v.name, from, v.Index)
-	if body.Secret != "" {
-		command += " --secret " + body.Secret
+	if r.Secret != "" {
+		command += " --secret " + r.Secret
 	}
-	if body.KeySecret != "" {
-		command += " --key-secret " + body.KeySecret
+	if r.KeySecret != "" {
+		command += " --key-secret " + r.KeySecret
 	}
 	return "`" + command + "`"
 }

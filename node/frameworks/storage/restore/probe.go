@@ -1,0 +1,19 @@
+package restore
+
+import (
+	"slices"
+
+	"muster/node/frameworks/services"
+)
+
+// VolumesToProbe returns the volumes that the caller asks their nodes for before it starts a recovery or an attachment.
+// The scheduler notices a lost node late, and a failed disk never. The instance IDs of those that their nodes fail to
+// confirm belong in the move's AllUnavailable.
+func VolumesToProbe(move services.MoveRequest, c Affected) ([]services.VolumeSet, error) {
+	affected, err := c.AffectedVolumes(move)
+	if err != nil {
+		return nil, err
+	}
+	isKnownMissing := func(v services.VolumeSet) bool { return v.Instance == "" || v.State == services.Lost }
+	return slices.DeleteFunc(affected, isKnownMissing), nil
+}
