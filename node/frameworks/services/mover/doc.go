@@ -1,3 +1,3 @@
-// Package mover runs on the leader. It executes the moves, restores and backups that the service scheduler has stored,
-// by sending requests to the nodes that have the volumes, and reports the results back. It has no persistent state.
+// Package mover runs the volume worker of package transfer on the leader. It supplies the goroutines, timers and mesh
+// streams, and passes uploads on. It makes no decisions about volumes.
 package mover

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"time"
 )
 
 // ErrNoUpload means that the move is not waiting for an archive.
@@ -15,15 +14,9 @@ var ErrNoUpload = errors.New("the restore is not waiting for an upload")
 func (w *Worker) Upload(moves []string, archive io.Reader) error {
 	var readers fanOut
 	for _, id := range moves {
-		j := w.job(id)
-		if j == nil {
-			continue
-		}
 		r, pipe := io.Pipe()
-		select {
-		case j.uploads <- r:
+		if w.OfferUpload(id, r) {
 			readers = append(readers, pipe)
-		case <-time.After(time.Second):
 		}
 	}
 	if len(readers) == 0 {

@@ -1,8 +1,7 @@
-package mover
+package transfer
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"time"
 
@@ -20,7 +19,7 @@ const (
 )
 
 // copyInstance copies an instance's volumes, from the first pass to the switch.
-func (v mover) copyInstance(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) copyInstance(ctx context.Context, m protection.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
@@ -32,8 +31,8 @@ func (v mover) copyInstance(ctx context.Context, m protection.Move) error {
 }
 
 // useCopy verifies the existing copy of a recovery or attachment, and transfers it if necessary.
-func (v mover) useCopy(ctx context.Context, m protection.Move) error {
-	began := time.Now()
+func (v moveAttempt) useCopy(ctx context.Context, m protection.Move) error {
+	began := v.now()
 	state, err := v.settleCopy(ctx, m)
 	if failure, ok := errors.AsType[*wire.Error](err); ok && (failure.Missing || failure.Outdated) {
 		return permanent(err.Error())
@@ -59,11 +58,12 @@ func (v mover) useCopy(ctx context.Context, m protection.Move) error {
 		}
 	}
 	v.setProgress(wire.Progress{})
-	if m.SourceDown && m.Current != nil && time.Since(m.Started) > sourceRecheckAge && v.Available(ctx, m.Current.Reservation()) {
+	needsRecheck := v.cfg.Runtime.WallClock().Sub(m.Started) > sourceRecheckAge
+	if m.SourceDown && m.Current != nil && needsRecheck && v.Available(ctx, m.Current.Reservation()) {
 		return permanent(m.FromHost + " has returned with newer data")
 	}
 	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: protection.Transfer{
-		Bytes: copied.Bytes, Seconds: time.Since(began).Seconds(), BackupTime: state.Time,
+		Bytes: copied.Bytes, Seconds: v.since(began).Seconds(), BackupTime: state.Time,
 	}})
 }
 
@@ -73,7 +73,7 @@ const sourceRecheckAge = 20 * time.Second
 func permanent(text string) error { return &wire.Error{Message: text, Permanent: true} }
 
 // settleCopy has a node confirm that a move's copy is complete, and that nothing writes to it.
-func (v mover) settleCopy(ctx context.Context, m protection.Move) (wire.Result, error) {
+func (v moveAttempt) settleCopy(ctx context.Context, m protection.Move) (wire.Result, error) {
 	state, err := v.call(ctx, m.From.Reservation(), wire.Request{Operation: wire.Check}, nil, nil)
 	operation := wire.Idle // a task that was left behind may still be running
 	switch {
@@ -100,7 +100,7 @@ const (
 
 // newCopyPass returns a function for the passes to a move's secondary volumes. The first of them compares all
 // data, so it continues from whatever the volumes have, and repairs a standby copy that has decayed.
-func (v mover) newCopyPass(ctx context.Context, m protection.Move) copyPass {
+func (v moveAttempt) newCopyPass(ctx context.Context, m protection.Move) copyPass {
 	first, previous := true, ""
 	return func(source placement.Reservation, stage passStage) (result wire.Result, err error) {
 		p := protection.Pass{Source: source, Copy: m.Secondary.Reservation(), Seeds: m.Copier.Seeds}
@@ -121,7 +121,9 @@ func (v mover) newCopyPass(ctx context.Context, m protection.Move) copyPass {
 		}
 		publish := wire.Request{Operation: wire.Publish, PassOptions: options}
 		err = v.whileExported(ctx, publish, p.Source, p.Copy, func(ctx context.Context, r exportTicket) (err error) {
-			r.Operation, r.Previous, r.Seeds = wire.Fill, previous, seedsOf(p)
+			r.Operation = wire.Fill
+			r.Previous = previous
+			r.Seeds = seedsOf(p)
 			result, err = v.call(ctx, p.Copy, r.Request, v.setProgress, nil)
 			return err
 		})
@@ -131,7 +133,7 @@ func (v mover) newCopyPass(ctx context.Context, m protection.Move) copyPass {
 }
 
 // readSource returns the move with its source, whose generation can change between passes.
-func (v mover) readSource(ctx context.Context) (protection.Move, error) {
+func (v moveAttempt) readSource(ctx context.Context) (protection.Move, error) {
 	m, err := v.read(ctx)
 	if err == nil && (m.Current == nil || m.Current.ID() != m.Source) {
 		err = services.ErrObsolete
@@ -140,23 +142,23 @@ func (v mover) readSource(ctx context.Context) (protection.Move, error) {
 }
 
 // copyUntilSmall repeats passes while they get shorter, and then lets the scheduler stop the instance.
-func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
+func (v moveAttempt) copyUntilSmall(ctx context.Context, pass copyPass) error {
 	var first protection.Transfer
 	for n, previous := 0, time.Duration(0); n < maxPasses; n++ {
 		m, err := v.readSource(ctx)
 		if err != nil {
 			return err
 		}
-		began := time.Now()
+		began := v.now()
 		result, err := pass(m.Current.Reservation(), catchingUp)
 		if err != nil {
 			return err
 		}
-		took := time.Since(began)
+		took := v.since(began)
 		if n == 0 {
 			first = protection.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
 		}
-		if took < shortPass || n > 0 && took > previous*7/10 {
+		if took < shortPass || (n > 0 && took > previous*7/10) {
 			break
 		}
 		previous = took
@@ -164,8 +166,8 @@ func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
 	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: first})
 }
 
-func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
-	for last := time.Now(); ; {
+func (v moveAttempt) finishCopy(ctx context.Context, pass copyPass) error {
+	for last := v.now(); ; {
 		m, err := v.readSource(ctx)
 		if err != nil {
 			return err
@@ -180,10 +182,10 @@ func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
 			}
 			return v.report(ctx, finalized)
 		}
-		changed, err := v.awaitChange(ctx, time.Until(last.Add(max(catchUpPeriod, m.Copier.Interval))))
+		changed, err := v.awaitChange(ctx, max(catchUpPeriod, m.Copier.Interval)-v.since(last))
 		if err == nil && !changed {
 			_, err = pass(m.Current.Reservation(), waiting) // this also detects a dead target
-			last = time.Now()
+			last = v.now()
 		}
 		if err != nil {
 			return err
@@ -204,7 +206,7 @@ func (w *Worker) whileExported(
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	r.Peer, r.Ticket = w.cfg.Peer(target.Agent), rand.Text()
+	r.Peer, r.Ticket = w.cfg.Network.Peer(target.Agent), w.cfg.Runtime.NewTicket()
 	export, err := w.open(ctx, source, r)
 	if err != nil {
 		return err
@@ -213,20 +215,18 @@ func (w *Worker) whileExported(
 	if err != nil {
 		return err
 	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
+	join := w.startTask(func() {
 		if _, err := export.await(nil, nil); err != nil {
 			cancel(err)
 		}
-	}()
+	})
 	err = read(ctx, exportTicket{wire.Request{
-		Peer: w.cfg.Peer(source.Agent), Ticket: r.Ticket, Sources: volumesOf(source), Lineages: exported.Lineages,
+		Peer: w.cfg.Network.Peer(source.Agent), Ticket: r.Ticket, Sources: volumesOf(source), Lineages: exported.Lineages,
 	}, exported.Spacing})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	cancel(nil)
-	<-ended
+	join()
 	return err
 }

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -28,7 +28,7 @@ import (
 
 // standbyRig has /db on the node "shop", and its copy on "office". Only the office has backups.
 type standbyRig struct {
-	*Worker
+	*liveWorker
 	mu       sync.Mutex
 	s        *services.Scheduler
 	entries  map[string][]byte // from which s was loaded
@@ -63,7 +63,7 @@ func newStandbyRig() *standbyRig {
 	r.s = must(services.New([32]byte{}, r.entries, r.policy))
 	r.s.Tick(time.Now())
 	r.s.Tick(time.Now().Add(5 * time.Second))
-	r.Worker = New(Config{
+	r.liveWorker = newLiveWorker(LiveConfig{
 		Do: func(_ context.Context, f func(*services.Scheduler, time.Time) error) error {
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -154,7 +154,7 @@ func TestRestoreReadsTheDirectoryOfTheCopysNode(t *testing.T) {
 	for _, archive := range []string{"/b", "/b/" + officeBackup.Name()} {
 		r := newStandbyRig()
 		m := protection.Move{Service: "/db", Archive: archive, Secondary: &services.Instance{Agent: "shop"}}
-		err := mover{Worker: r.Worker, job: &job{}}.restore(t.Context(), m)
+		err := moveAttempt{Worker: r.Worker, job: &job{}}.restore(t.Context(), m)
 		if !slices.Contains(r.requests, "shop restore archive") {
 			t.Errorf("%s: got the requests %q (%v)", archive, r.requests, err)
 		}
@@ -165,7 +165,7 @@ func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
 	r := newStandbyRig()
 	r.failing = "office settle"
 	standby := &services.Instance{Agent: "office"}
-	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), protection.Move{From: standby, Secondary: standby})
+	err := moveAttempt{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), protection.Move{From: standby, Secondary: standby})
 	if outcomeOf(err) != protection.FailedPermanently {
 		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
 	}
@@ -178,7 +178,7 @@ func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
 		"has returned": {SourceDown: true, Current: &services.Instance{Agent: "shop"}},
 	} {
 		m.From, m.Secondary = standby, standby
-		err := mover{Worker: newStandbyRig().Worker, job: &job{}}.useCopy(t.Context(), m)
+		err := moveAttempt{Worker: newStandbyRig().Worker, job: &job{}}.useCopy(t.Context(), m)
 		if outcomeOf(err) != protection.FailedPermanently || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)
 		}
@@ -199,15 +199,15 @@ func TestScheduledBackupWaitsForTheCopyUnlessThatFails(t *testing.T) {
 
 func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
 	r, down := newStandbyRig(), errors.New("no route")
-	dial := r.cfg.Dial
-	r.cfg.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
+	dial := r.live.Dial
+	r.live.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
 		if peer == "office" {
 			return nil, down
 		}
 		return dial(ctx, peer)
 	}
 	m := protection.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{Agent: "shop"}}
-	reader, err := mover{Worker: r.Worker}.chooseReader(t.Context(), m)
+	reader, err := moveAttempt{Worker: r.Worker}.chooseReader(t.Context(), m)
 	if !errors.Is(err, down) || outcomeOf(err) != protection.Interrupted {
 		t.Errorf("got the reader %+v and the error %v, want a retry", reader, err)
 	}
@@ -216,9 +216,9 @@ func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
 func TestPassThatOverrunsIsFollowedByAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStandbyRig()
-		pass, do := r.s.Passes()[0], r.cfg.Do
+		pass, do := r.s.Passes()[0], r.live.Do
 		var calls []time.Time // a pass calls the scheduler when it begins and when it has finished
-		r.cfg.Do = func(ctx context.Context, f func(*services.Scheduler, time.Time) error) error {
+		r.live.Do = func(ctx context.Context, f func(*services.Scheduler, time.Time) error) error {
 			if len(calls) == 1 {
 				<-time.After(2 * pass.Interval)
 			}

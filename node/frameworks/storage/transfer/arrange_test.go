@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -22,9 +22,9 @@ func TestTrackedVolumeFindsItsManualBackups(t *testing.T) {
 }
 
 // newWorkerWithNode returns a worker whose node responds by operation.
-func newWorkerWithNode(responses map[string]wire.Event) *Worker {
-	w := newStandbyRig().Worker
-	w.cfg.Dial = func(context.Context, string) (net.Conn, error) {
+func newWorkerWithNode(responses map[string]wire.Event) *liveWorker {
+	w := newStandbyRig().liveWorker
+	w.live.Dial = func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go func() {
 			request := must(wire.NewReader(far).Request())
@@ -78,8 +78,8 @@ func TestCopiesOfDifferentInstantsShareNoArchive(t *testing.T) {
 func TestDamagedCopyIsNotTransferred(t *testing.T) {
 	damaged := wire.Event{Result: &wire.Result{Time: time.Unix(1, 0), Damaged: true, Damage: "a file is missing"}}
 	w := newWorkerWithNode(map[string]wire.Event{wire.Check: damaged, wire.Settle: damaged})
-	dial := w.cfg.Dial
-	w.cfg.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
+	dial := w.live.Dial
+	w.live.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
 		if peer != "office" {
 			t.Errorf("the target %s was contacted", peer)
 			return nil, net.ErrClosed
@@ -87,7 +87,7 @@ func TestDamagedCopyIsNotTransferred(t *testing.T) {
 		return dial(ctx, peer)
 	}
 	reported := false
-	w.cfg.Do = func(context.Context, func(*services.Scheduler, time.Time) error) error {
+	w.live.Do = func(context.Context, func(*services.Scheduler, time.Time) error) error {
 		reported = true
 		return nil
 	}
@@ -97,7 +97,7 @@ func TestDamagedCopyIsNotTransferred(t *testing.T) {
 	m.Secondary = &services.Instance{Task: placement.TaskID("target", 1), Agent: "shop"}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	err := mover{Worker: w, job: &job{}}.useCopy(ctx, m)
+	err := moveAttempt{Worker: w.Worker, job: &job{}}.useCopy(ctx, m)
 	if err != nil || !reported {
 		t.Errorf("got %v, want a report to the scheduler", err)
 	}

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -20,9 +20,9 @@ import (
 )
 
 // workerWithNode returns a Worker whose nodes respond with serve. The name of each secret is also its value.
-func workerWithNode(serve func(wire.Request, *wire.Writer) *wire.Error) *Worker {
+func workerWithNode(serve func(wire.Request, *wire.Writer) *wire.Error) *liveWorker {
 	s := movingScheduler()
-	return New(Config{
+	return newLiveWorker(LiveConfig{
 		Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 		Peer: func(agent string) string { return agent },
 		Term: func() uint64 { return 1 },
@@ -74,7 +74,7 @@ func TestCheckKeysFindsWhatWouldFailARestore(t *testing.T) {
 		b := services.BackupStatus{Backup: definition.Backup{KeySecret: secret, OnLoss: definition.RestoreOnLoss}}
 		b.Recipient = key.Recipient().String()
 		got := workerWithNode(nil).CheckKeys([]services.BackupStatus{b})[""]
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -94,10 +94,10 @@ func TestRestoreNeverChoosesAbandonedData(t *testing.T) {
 		{[]backups.Backup{good, bad, branch}, "/b/" + good.Name(), "/b/" + branch.Name()},
 		{[]backups.Backup{good, bad}, "", ""}, // after an upload
 	} {
-		v := mover{Worker: workerWithNode(func(_ wire.Request, out *wire.Writer) *wire.Error {
+		v := moveAttempt{Worker: workerWithNode(func(_ wire.Request, out *wire.Writer) *wire.Error {
 			must(out.Write(must(json.Marshal(c.stored))))
 			return nil
-		})}
+		}).Worker}
 		m := protection.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{}}
 		m, err := v.chooseOnBranch(t.Context(), m, Leader, q, protection.Branch{Location: c.restored})
 		if (err != nil) != (c.want == "") || err == nil && m.Archive != c.want {

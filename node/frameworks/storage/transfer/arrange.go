@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"muster/isolate/lib/backoff"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
@@ -40,8 +39,8 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 		report.Time, report.Lineage = c.Time, c.Lineage
 	}
 	// If the report is not stored, the request is still due.
-	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		s.FinishArrangement(now, report)
+	_ = w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
+		c.FinishArrangement(now, report)
 		return nil
 	})
 }
@@ -70,18 +69,18 @@ const maxSearchedNodes = 256
 // does not respond is asked again by the next call.
 func (w *Worker) FindGroupCopies(ctx context.Context) error {
 	var nodes []placement.Node
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		nodes = s.AgentsToSearchForCopies()
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		nodes = c.AgentsToSearchForCopies()
 		return nil
 	}); err != nil || len(nodes) == 0 {
 		return err
 	}
 	nodes = nodes[:min(len(nodes), maxSearchedNodes)]
-	results, errs := queryConcurrently(ctx, nodes, w.listCopies)
-	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+	results, errs := queryConcurrently(ctx, w, nodes, w.listCopies)
+	return w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		for n, node := range nodes {
 			if errs[n] == nil {
-				s.RecordCopyList(now, node.Agent, copiesIn(results[n]))
+				c.RecordCopyList(now, node.Agent, copiesIn(results[n]))
 			}
 		}
 		return nil
@@ -90,16 +89,16 @@ func (w *Worker) FindGroupCopies(ctx context.Context) error {
 
 // runListing has one node list its copies for a recovery, which waits for that.
 func (w *Worker) runListing(ctx context.Context, n placement.Node) {
-	retry := backoff.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
+	var retry retryDelay
 	for {
 		result, err := w.listCopies(ctx, n)
 		if err == nil {
-			err = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-				s.RecordCopyList(now, n.Agent, copiesIn(result))
+			err = w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
+				c.RecordCopyList(now, n.Agent, copiesIn(result))
 				return nil
 			})
 		}
-		if err == nil || !backoff.Sleep(ctx, retry.Next()) {
+		if err == nil || w.pauseBeforeRetry(ctx, &retry) != nil {
 			return
 		}
 		w.cfg.Log.Warn("failed to list the copies of group volumes", "agent_id", n.Agent, "err", err)

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -29,8 +29,8 @@ func (w *Worker) Store(location, secret, service, role string) (store *wire.Stor
 func (w *Worker) liveBranch(ctx context.Context, service string, index int) (backups.Query, protection.Branch, error) {
 	var q backups.Query
 	var live protection.Branch
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		q, live = s.LiveBranch(service, index)
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		q, live = c.LiveBranch(service, index)
 		return nil
 	}); err != nil {
 		return backups.Query{}, protection.Branch{}, err // the function may still be writing
@@ -83,8 +83,8 @@ func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wir
 	if store == nil || len(store.Credentials) == 0 {
 		return nil
 	}
-	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		if why := s.PoolMismatch(s.App(v.Service), v.Agent); why != "" {
+	return w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		if why := c.PoolMismatch(c.App(v.Service), v.Agent); why != "" {
 			return fmt.Errorf("%s may not get the backup's credentials, because %s: "+
 				"run `muster service move %s --index %d --to NODE`", v.Host, why, v.Service, v.Index)
 		}
@@ -94,12 +94,12 @@ func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wir
 
 // RecordManualBackup passes a backup to the scheduler, if a restore from the service's backup.to would find it.
 func (w *Worker) RecordManualBackup(ctx context.Context, v services.VolumeSet, r wire.Result) error {
-	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+	return w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
 		dir, name := path.Split(r.Location)
 		isOwner := func(id string) bool { _, ok := backups.Parse(id, name); return ok }
-		listed := isOwner(v.Service) || slices.ContainsFunc(s.WriterVolumeIDs(v.Service), isOwner)
-		if a := s.App(v.Service); listed && a != nil && a.Backup != nil && samePlace(dir, a.Backup.To) {
-			s.RecordManualBackup(v.Service, v.Index, resultOf(v, r))
+		listed := isOwner(v.Service) || slices.ContainsFunc(c.WriterVolumeIDs(v.Service), isOwner)
+		if a := c.App(v.Service); listed && a != nil && a.Backup != nil && samePlace(dir, a.Backup.To) {
+			c.RecordManualBackup(v.Service, v.Index, resultOf(v, r))
 		}
 		return nil
 	})
@@ -118,16 +118,16 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 }
 
 // A backupOutcome records the result of a scheduled backup.
-type backupOutcome func(*services.Scheduler, time.Time)
+type backupOutcome func(Catalog, time.Time)
 
 func (w *Worker) reportBackups(ctx context.Context, all ...backupOutcome) {
 	if ctx.Err() != nil {
 		return // the backups are still due, so the next leader repeats them
 	}
 	// If the report is not stored, the backups are still due and run again.
-	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+	_ = w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		for _, record := range all {
-			record(s, now)
+			record(c, now)
 		}
 		return nil
 	})
@@ -142,12 +142,13 @@ func (w *Worker) outcomeOfBackup(
 		report.Error = err.Error()
 	}
 	// A restarting daemon or an election causes no alert. A backup that is not due has only looked for another disk.
-	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == protection.Interrupted) || !b.Due && report.SameDisk
-	return func(s *services.Scheduler, now time.Time) {
-		if quiet || waits {
-			s.PostponeBackup(now, b.Service, b.Index)
+	firstInterruption := err != nil && !b.Attempted && outcomeOf(err) == protection.Interrupted
+	foundNoOtherDisk := !b.Due && (err != nil || report.SameDisk)
+	return func(c Catalog, now time.Time) {
+		if firstInterruption || foundNoOtherDisk || waits {
+			c.PostponeBackup(now, b.Service, b.Index)
 		} else {
-			s.FinishBackup(now, b.Service, b.Index, report)
+			c.FinishBackup(now, b.Service, b.Index, report)
 		}
 	}
 }
@@ -165,9 +166,9 @@ func (w *Worker) planBackup(ctx context.Context, b services.BackupStatus) (plann
 	var v services.VolumeSet
 	var obstacle string
 	var hasStandby bool
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
-		if v, err = s.VolumesAt(b.Service, &b.Index); err == nil {
-			obstacle, hasStandby = s.StandbyObstacle(v)
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) (err error) {
+		if v, err = c.VolumesAt(b.Service, &b.Index); err == nil {
+			obstacle, hasStandby = c.StandbyObstacle(v)
 		}
 		return err
 	}); err != nil {
@@ -190,13 +191,13 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (pr
 	if err != nil {
 		return protection.BackupResult{}, err
 	}
-	v, store, obstacle := p.volumes, p.to.Store, p.obstacle
+	v, store := p.volumes, p.to.Store
 	store.OtherDisk = !b.Due
 	store.Scheduled = true
 	store.Keep = b.Backup.Keep
 	r, err := w.Backup(ctx, v, p.to, nil, nil)
-	if err != nil && obstacle != "" {
-		err = fmt.Errorf("the standby copy is unavailable (%s), and %w", obstacle, err)
+	if err != nil && p.obstacle != "" {
+		err = fmt.Errorf("the standby copy is unavailable (%s), and %w", p.obstacle, err)
 	}
 	return resultOf(v, r), err
 }

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -24,7 +24,7 @@ func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
 				}
 			}
 			reports := make([]protection.PassReport, 1)
-			_, err := New(Config{
+			_, err := newLiveWorker(LiveConfig{
 				Peer: func(agent string) string { return agent },
 				Term: func() uint64 { return 1 },
 				Dial: func(context.Context, string) (net.Conn, error) {

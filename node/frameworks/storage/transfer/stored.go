@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"bytes"
@@ -9,8 +9,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
 
 	"muster/node/frameworks/placement"
 	"muster/node/lib/elements"
@@ -106,19 +104,18 @@ func (w *Worker) StoredBackups(
 	ctx context.Context, nodes []Node, service string, store *wire.Store,
 ) (all []StoredBackup, failures map[Node]error, err error) {
 	lists, errs := make([][]backups.Backup, len(nodes)), make([]error, len(nodes))
-	isBucket := strings.HasPrefix(store.Location, "s3://")
-	var listing errgroup.Group
-	listing.SetLimit(maxListings)
-	for n, node := range nodes {
-		list := func() error { lists[n], errs[n] = w.listOn(ctx, node, service, store); return errs[n] }
-		if !isBucket {
-			listing.Go(list)
-		} else if list() == nil {
-			clear(errs)
-			break
+	list := func(n int) { lists[n], errs[n] = w.listOn(ctx, nodes[n], service, store) }
+	if strings.HasPrefix(store.Location, "s3://") {
+		for n := range nodes {
+			list(n)
+			if errs[n] == nil {
+				clear(errs)
+				break
+			}
 		}
+	} else {
+		w.forEach(len(nodes), maxListings, list)
 	}
-	_ = listing.Wait() // errs has the errors
 	if !slices.Contains(errs, nil) {
 		return nil, nil, joinFirst(errs)
 	}
@@ -153,7 +150,7 @@ func (w *Worker) VerifyBackup(
 	request := wire.Request{Operation: wire.Verify, Service: service, Store: store, Identities: identities}
 	for _, n := range nodes {
 		result, err := w.callStored(ctx, n, request, progress, nil)
-		if failure, ok := errors.AsType[*wire.Error](err); err == nil || ok && failure.Damaged {
+		if failure, ok := errors.AsType[*wire.Error](err); err == nil || (ok && failure.Damaged) {
 			return result, err
 		}
 		errs = append(errs, err)

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -78,63 +77,37 @@ func (w *Worker) lastCopies(ctx context.Context, plans []plannedBackup) (copies 
 }
 
 // checkCopyPool keeps a store's credentials away from a node that may no longer hold a service's standby copies.
-func (w *Worker) checkCopyPool(ctx context.Context, c services.VolumeSet) error {
-	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		if a := s.App(c.Service); a == nil || a.Standby == nil || s.PoolMismatch(placement.StandbyCopy(a), c.Agent) != "" {
+func (w *Worker) checkCopyPool(ctx context.Context, standby services.VolumeSet) error {
+	return w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		a := c.App(standby.Service)
+		if a == nil || a.Standby == nil || c.PoolMismatch(placement.StandbyCopy(a), standby.Agent) != "" {
 			return errAwaitsCopy
 		}
 		return nil
 	})
 }
 
-// updatedStandby runs a pass of an instance's standby copy, and returns the copy. If there is none, or the pass fails,
-// it returns false. The copy's status reports that failure.
-func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placement.Reservation, ok bool) {
-	w.mu.Lock()
-	passes := w.passes
-	w.mu.Unlock()
-	var j *job
-	at := slices.IndexFunc(passes, func(p protection.Pass) bool {
-		if p.Source.Instance == instance {
-			j = w.job(p.Copy.Instance)
-			return j != nil && j.copyComplete.Load()
-		}
-		return false
-	})
-	if at < 0 {
-		return placement.Reservation{}, false
-	}
-	result := make(chan error, 1)
-	for requests := j.passRequests; ; requests = nil {
-		select {
-		case requests <- result:
-			continue
-		case err := <-result:
-			ok = err == nil
-		case <-j.done:
-		case <-ctx.Done():
-		}
-		return passes[at].Copy, ok
-	}
-}
-
 // chooseReader returns the node that reads the backup for a restore. That is the target, unless a node with a standby
 // copy has a newer backup in its own directory.
-func (v mover) chooseReader(ctx context.Context, m protection.Move) (Node, error) {
-	target, holders, q := Node{m.Secondary.Agent, m.Secondary.Host}, []placement.Reservation{}, backups.Query{}
+func (v moveAttempt) chooseReader(ctx context.Context, m protection.Move) (Node, error) {
+	target := Node{m.Secondary.Agent, m.Secondary.Host}
 	if !path.IsAbs(m.Archive) {
 		return target, nil
 	}
-	if err := v.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		holders, q = s.StandbysOf(m.Service, m.Index), s.BackupQuery(m.Service, m.Index)
+
+	var holders []placement.Reservation
+	var q backups.Query
+	if err := v.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		holders, q = c.StandbysOf(m.Service, m.Index), c.BackupQuery(m.Service, m.Index)
 		return nil
 	}); err != nil || len(holders) == 0 {
 		return target, err
 	}
-	store, name, nodes := &wire.Store{Location: m.Archive}, "", []Node{target}
+	store, name := &wire.Store{Location: m.Archive}, ""
 	if strings.HasSuffix(m.Archive, wire.Extension) {
 		store.Location, name = path.Split(m.Archive)
 	}
+	nodes := []Node{target}
 	for _, h := range holders {
 		nodes = append(nodes, Node{h.Agent, h.Host})
 	}
@@ -145,31 +118,10 @@ func (v mover) chooseReader(ctx context.Context, m protection.Move) (Node, error
 			return target, err // the node may have the latest backup
 		}
 		for _, b := range all {
-			if (b.File() == name || name == "" && b.Verified && q.Matches(b)) && b.Time.After(newest) {
+			if (b.File() == name || (name == "" && b.Verified && q.Matches(b))) && b.Time.After(newest) {
 				reader, newest = n, b.Time
 			}
 		}
 	}
 	return reader, nil
-}
-
-// relayRestore passes a backup from the reader's directory to the target. The keys go only to the target.
-func (v mover) relayRestore(ctx context.Context, m protection.Move, reader Node, r wire.Request) (wire.Result, error) {
-	fetch := wire.Request{Operation: wire.Fetch, Service: r.Service, Index: r.Index, Store: r.Store}
-	archive, pipe := io.Pipe()
-	var fetched wire.Result
-	failure := make(chan error)
-	go func() {
-		var err error
-		fetched, err = v.callStored(ctx, reader, fetch, nil, pipe)
-		pipe.CloseWithError(err)
-		failure <- err
-	}()
-	r.Store = nil
-	result, err := v.sendRestore(ctx, m, r, archive)
-	if fetchErr := <-failure; fetchErr != nil && outcomeOf(err) == protection.Interrupted {
-		err = fetchErr
-	}
-	result.Location = fetched.Location
-	return result, err
 }

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -45,7 +45,7 @@ func TestServiceWaitsUntilItsStoreHasBeenRead(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, w := schedulerWithNewService(""), workerWithResponses(test.responses)
-			w.cfg.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
+			w.live.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
 			began := time.Now()
 			s.Tick(began)
 			for len(s.BackupSearches()) > 0 && time.Since(began) < 5*time.Minute {
@@ -61,9 +61,9 @@ func TestServiceWaitsUntilItsStoreHasBeenRead(t *testing.T) {
 }
 
 // workerWithResponses returns a worker to which each agent sends an error or an empty listing.
-func workerWithResponses(responses map[string]wire.Event) *Worker {
+func workerWithResponses(responses map[string]wire.Event) *liveWorker {
 	w := workerWithListing(nil)
-	w.cfg.Dial = func(_ context.Context, peer string) (net.Conn, error) {
+	w.live.Dial = func(_ context.Context, peer string) (net.Conn, error) {
 		response, reachable := responses[peer]
 		if !reachable {
 			return nil, errors.New("unreachable")
@@ -81,8 +81,8 @@ func workerWithResponses(responses map[string]wire.Event) *Worker {
 }
 
 // workerWithListing returns a worker to which the agent "shop" sends a listing. Other agents send invalid ones.
-func workerWithListing(listing []byte) *Worker {
-	return New(Config{
+func workerWithListing(listing []byte) *liveWorker {
+	return newLiveWorker(LiveConfig{
 		Log:  slog.New(slog.DiscardHandler),
 		Peer: func(agent string) string { return agent }, Term: func() uint64 { return 1 },
 		Dial: func(_ context.Context, peer string) (net.Conn, error) {
@@ -119,7 +119,7 @@ func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
 	}
 
 	s := schedulerWithNewService("restore")
-	w.cfg.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
+	w.live.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
 	s.Tick(time.Now())
 	search := s.BackupSearches()[0]
 	search.Nodes, search.Excluded["shop"] = []placement.Node{*shop}, true
@@ -142,7 +142,7 @@ func TestSearchWithTooManyHostsNeverFinishes(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		s, w := schedulerWithNewService(""), workerWithListing(must(json.Marshal(invented)))
-		w.cfg.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
+		w.live.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
 		s.App("/db").Replication = "global"
 		s.Tick(time.Now())
 		search := s.BackupSearches()[0]

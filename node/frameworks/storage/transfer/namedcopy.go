@@ -1,11 +1,10 @@
-package mover
+package transfer
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -63,8 +62,8 @@ func (w *Worker) VerifyCopy(ctx context.Context, v services.VolumeSet, progress 
 }
 
 func (w *Worker) recordVerification(ctx context.Context, v services.VolumeSet, verified time.Time, damage string) error {
-	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		s.RecordVerification(v.Instance, protection.Condition{Reported: now, Verified: verified, Damage: damage})
+	return w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
+		c.RecordVerification(v.Instance, protection.Condition{Reported: now, Verified: verified, Damage: damage})
 		return nil
 	})
 }
@@ -79,8 +78,8 @@ const (
 // does not respond is asked again by the next call.
 func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) error {
 	var orphans []services.VolumeSet
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		orphans = s.UndatedOrphans(machines)
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		orphans = c.UndatedOrphans(machines)
 		return nil
 	}); err != nil || len(orphans) == 0 {
 		return err
@@ -89,13 +88,13 @@ func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) 
 	settle := func(ctx context.Context, v services.VolumeSet) (wire.Result, error) {
 		return w.call(ctx, v.Reservation, wire.Request{Operation: wire.Settle}, nil, nil)
 	}
-	results, errs := queryConcurrently(ctx, orphans, settle)
-	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+	results, errs := queryConcurrently(ctx, w, orphans, settle)
+	return w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
 		for n, v := range orphans {
 			if failure, ok := errors.AsType[*wire.Error](errs[n]); ok && failure.Permanent {
-				s.DateOrphan(v, time.Time{}, "")
+				c.DateOrphan(v, time.Time{}, "")
 			} else if errs[n] == nil {
-				s.DateOrphan(v, results[n].Time, backups.CombineLineages(results[n].Lineages))
+				c.DateOrphan(v, results[n].Time, backups.CombineLineages(results[n].Lineages))
 			}
 		}
 		return nil
@@ -104,15 +103,11 @@ func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) 
 
 // queryConcurrently returns the result and the error of a query for each target, within datingTimeout.
 func queryConcurrently[T any](
-	ctx context.Context, targets []T, query func(context.Context, T) (wire.Result, error),
+	ctx context.Context, w *Worker, targets []T, query func(context.Context, T) (wire.Result, error),
 ) ([]wire.Result, []error) {
-	ctx, cancel := context.WithTimeout(ctx, datingTimeout)
+	ctx, cancel := w.cfg.Runtime.WithTimeout(ctx, datingTimeout)
 	defer cancel()
 	results, errs := make([]wire.Result, len(targets)), make([]error, len(targets))
-	var calls sync.WaitGroup
-	for n, target := range targets {
-		calls.Go(func() { results[n], errs[n] = query(ctx, target) })
-	}
-	calls.Wait()
+	w.forEach(len(targets), len(targets), func(n int) { results[n], errs[n] = query(ctx, targets[n]) })
 	return results, errs
 }

@@ -1,11 +1,8 @@
-package mover
+package transfer
 
 import (
 	"fmt"
-	"io"
-	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"muster/node/frameworks/placement/placementtest"
@@ -45,25 +42,4 @@ func TestOfflineNodeIsBackedUpOnceFromItsCopy(t *testing.T) {
 			t.Error("the same data is backed up again")
 		}
 	}
-}
-
-func TestUploadReachesEachWaitingRestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := New(Config{})
-		ids := []string{"fails", "a", "b", "has its data"}
-		for _, id := range ids {
-			w.jobs[id] = &job{uploads: make(chan io.ReadCloser)}
-		}
-		received := make(chan string)
-		go func() { (<-w.job("fails").uploads).Close() }()
-		for _, id := range ids[1:3] {
-			go func() { received <- string(must(io.ReadAll(<-w.job(id).uploads))) }()
-		}
-		if err := w.Upload(ids, strings.NewReader("archive")); err != nil {
-			t.Fatal(err)
-		}
-		if got := <-received + " " + <-received; got != "archive archive" {
-			t.Errorf("got %q", got)
-		}
-	})
 }

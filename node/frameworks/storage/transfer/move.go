@@ -1,11 +1,10 @@
-package mover
+package transfer
 
 import (
 	"context"
 	"errors"
 	"time"
 
-	"muster/isolate/lib/backoff"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
@@ -13,25 +12,21 @@ import (
 	"muster/offers/extension/generation"
 )
 
-// mover executes one attempt at a move.
-type mover struct {
+// moveAttempt executes one attempt at a move.
+type moveAttempt struct {
 	*Worker
 	*job
 	id string
 }
 
-const (
-	minRetryDelay = time.Second
-	maxRetryDelay = 15 * time.Second
-	// creationTimeout is how long a reachable target may lack the new volumes before their reservation counts as lost.
-	creationTimeout = 10 * time.Second
-)
+// creationTimeout is how long a reachable target may lack the new volumes before their reservation counts as lost.
+const creationTimeout = 10 * time.Second
 
 // runMove works on a move until the attempt is obsolete. Each step begins by reading the committed state, so nothing
 // writes to the new volumes once they have been reported as complete.
 func (w *Worker) runMove(ctx context.Context, j *job, id string) {
-	v := mover{w, j, id}
-	retry := backoff.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
+	v := moveAttempt{w, j, id}
+	var retry retryDelay
 	for {
 		m, err := v.read(ctx)
 		if err == nil {
@@ -40,13 +35,13 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		if ctx.Err() != nil || errors.Is(err, services.ErrObsolete) {
 			return
 		}
-		if err == nil || outcomeOf(err) == protection.Outdated && v.resumedSince(ctx, m) {
+		if err == nil || (outcomeOf(err) == protection.Outdated && v.resumedSince(ctx, m)) {
 			continue
 		}
 		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
 		j.setProgress(wire.Progress{})
 		failure := protection.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
-		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || !backoff.Sleep(ctx, retry.Next()) {
+		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || w.pauseBeforeRetry(ctx, &retry) != nil {
 			return
 		}
 	}
@@ -54,7 +49,7 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 
 // resumedSince reports whether the instance has restarted on its fenced volumes since m was read, as it does after an
 // interrupted switch. A request that is based on m then names an outdated generation, although the records are current.
-func (v mover) resumedSince(ctx context.Context, m protection.Move) bool {
+func (v moveAttempt) resumedSince(ctx context.Context, m protection.Move) bool {
 	now, err := v.read(ctx)
 	if err != nil || m.Current == nil || now.Current == nil {
 		return false
@@ -77,10 +72,10 @@ func outcomeOf(err error) protection.MoveOutcome {
 	return protection.Interrupted
 }
 
-func (v mover) read(ctx context.Context) (protection.Move, error) {
+func (v moveAttempt) read(ctx context.Context) (protection.Move, error) {
 	var m protection.Move
-	if err := v.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
-		if m, err = s.MoveByID(v.id); err != nil || m.Attempt != v.attempt || !m.Active() {
+	if err := v.cfg.Do(ctx, func(c Catalog, _ time.Time) (err error) {
+		if m, err = c.MoveByID(v.id); err != nil || m.Attempt != v.attempt || !m.Active() {
 			return services.ErrObsolete
 		}
 		return nil
@@ -90,24 +85,18 @@ func (v mover) read(ctx context.Context) (protection.Move, error) {
 	return m, nil
 }
 
-func (v mover) report(ctx context.Context, r protection.MoveReport) error {
+func (v moveAttempt) report(ctx context.Context, r protection.MoveReport) error {
 	r.ID, r.Attempt = v.id, v.attempt
-	return v.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error { return s.ReportMove(now, r) })
+	return v.cfg.Do(ctx, func(c Catalog, now time.Time) error { return c.ReportMove(now, r) })
 }
 
 // awaitChange returns true when the move may have changed, and false after the timeout.
-func (v mover) awaitChange(ctx context.Context, timeout time.Duration) (bool, error) {
-	select {
-	case <-ctx.Done():
-		return false, context.Cause(ctx)
-	case <-v.changed:
-		return true, nil
-	case <-time.After(timeout):
-		return false, nil
-	}
+func (v moveAttempt) awaitChange(ctx context.Context, timeout time.Duration) (bool, error) {
+	received, err := v.cfg.Runtime.Wait(ctx, timeout, v.changed)
+	return received != nil, err
 }
 
-func (v mover) step(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) step(ctx context.Context, m protection.Move) error {
 	switch {
 	case m.Phase == protection.Copying:
 		if err := v.awaitVolumes(ctx, m.Secondary.Reservation()); err != nil {
@@ -139,15 +128,15 @@ func (v mover) step(ctx context.Context, m protection.Move) error {
 
 // awaitVolumes waits until an agent has created reserved volumes.
 func (w *Worker) awaitVolumes(ctx context.Context, at placement.Reservation) error {
-	for began := time.Now(); ; {
+	for began := w.now(); ; {
 		_, err := w.call(ctx, at, wire.Request{Operation: wire.Check}, nil, nil)
 		if failure, ok := errors.AsType[*wire.Error](err); !ok || !failure.Missing {
 			return err
 		}
-		if time.Since(began) > creationTimeout {
+		if w.since(began) > creationTimeout {
 			return errNotCreated
 		}
-		if err := sleep(ctx, 50*time.Millisecond+time.Since(began)/4); err != nil {
+		if err := w.sleep(ctx, 50*time.Millisecond+w.since(began)/4); err != nil {
 			return err
 		}
 	}
@@ -156,7 +145,7 @@ func (w *Worker) awaitVolumes(ctx context.Context, at placement.Reservation) err
 // fenceSource has the instance's node confirm that its volumes are unused, and raise their generation. The scheduler's
 // view is not enough: a task that seems lost may still run, or be restarted, on a node that was cut off. It returns the
 // report that completes the move.
-func (v mover) fenceSource(ctx context.Context, m protection.Move) (protection.MoveReport, error) {
+func (v moveAttempt) fenceSource(ctx context.Context, m protection.Move) (protection.MoveReport, error) {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return protection.MoveReport{}, services.ErrObsolete
 	}

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func TestNodeInAnotherPoolGetsNoBackupCredentials(t *testing.T) {
 	agents := []*registry.Agent{{Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("1")}}}}
 	entries := map[string][]byte{"service/db": must(json.Marshal(map[string]any{"app": a, "same": true}))}
 	s := must(services.New([32]byte{}, entries, placementtest.Policy(&placementtest.Cluster{Agents: func() []*registry.Agent { return agents }})))
-	w := New(Config{
+	w := newLiveWorker(LiveConfig{
 		Do: func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 	})
 	v := services.VolumeSet{Service: "/db", Reservation: placement.Reservation{Agent: "1"}}

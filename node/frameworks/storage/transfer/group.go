@@ -1,9 +1,8 @@
-package mover
+package transfer
 
 import (
 	"context"
 	"io"
-	"sync"
 	"sync/atomic"
 
 	"muster/node/volumes/encryption"
@@ -56,15 +55,13 @@ func (w *Worker) RestoreGroupVolume(
 		return wire.Result{}, err
 	}
 	var sent atomic.Bool
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	defer s.close()
-	sending.Go(func() {
-		if _, err := io.Copy(s.out, upload); err != nil || s.out.EndData() != nil {
-			s.close()
-		}
+	join := w.startTask(func() {
+		_, err := io.Copy(s, upload)
+		s.endUpload(err)
 		sent.Store(true)
 	})
+	defer join()
+	defer s.Close()
 	return s.await(func(p wire.Progress) {
 		if sent.Load() {
 			progress(p)

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"cmp"
@@ -30,8 +30,8 @@ func (w *Worker) Keys(secret, service, role string) (keys encryption.Keys, err e
 // definition returns a service's backup field, or the zero value.
 func (w *Worker) definition(ctx context.Context, service string) (definition.Backup, error) {
 	var b definition.Backup
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		if a := s.App(service); a != nil {
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		if a := c.App(service); a != nil {
 			b = *cmp.Or(a.Backup, &definition.Backup{})
 		}
 		return nil

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -7,9 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
@@ -28,16 +25,16 @@ func (w *Worker) runSearch(ctx context.Context, search protection.BackupSearch) 
 		return
 	}
 
-	err := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+	err := w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		if failure != nil {
-			s.FailBackupSearch(now, search, failure.Error(), outcomeOf(failure) == protection.FailedPermanently)
+			c.FailBackupSearch(now, search, failure.Error(), outcomeOf(failure) == protection.FailedPermanently)
 		} else {
-			s.FinishBackupSearch(now, search, found, untrusted...)
+			c.FinishBackupSearch(now, search, found, untrusted...)
 		}
 		return nil
 	})
 	if err == nil && failure != nil {
-		_ = sleep(ctx, searchRetryDelay) // fails only if the search has been canceled
+		_ = w.sleep(ctx, searchRetryDelay) // fails only if the search has been canceled
 	}
 }
 
@@ -46,7 +43,7 @@ func (w *Worker) runSearch(ctx context.Context, search protection.BackupSearch) 
 func (w *Worker) searchBackups(
 	ctx context.Context, search protection.BackupSearch,
 ) (found, untrusted []backups.Backup, err error) {
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	ctx, cancel := w.cfg.Runtime.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	store, err := w.Store(search.Backup.To, search.Backup.Secret, search.Service, search.Role)
 	if err != nil {
@@ -64,19 +61,12 @@ func (w *Worker) searchBackups(
 		nodes = append(nodes, Node{n.Agent, n.Host})
 	}
 	lists, errs := make([][]backups.Backup, len(nodes)), make([]error, len(nodes))
-	var listing errgroup.Group
-	listing.SetLimit(maxListings)
-	for n, node := range nodes {
-		listing.Go(func() error {
-			lists[n], errs[n] = w.listOn(ctx, node, search.Service, store)
-			if errs[n] != nil && outcomeOf(errs[n]) == protection.FailedPermanently {
-				return nil // the node has no such directory, or cannot ever list it
-			}
-			return errs[n]
-		})
-	}
-	if err := listing.Wait(); err != nil {
-		return nil, nil, err
+	w.forEach(len(nodes), maxListings, func(n int) { lists[n], errs[n] = w.listOn(ctx, nodes[n], search.Service, store) })
+	for _, err := range errs {
+		// A permanent error means that the node has no such directory, or cannot ever list it.
+		if err != nil && outcomeOf(err) != protection.FailedPermanently {
+			return nil, nil, err
+		}
 	}
 	if !slices.Contains(errs, nil) {
 		return nil, nil, &wire.Error{Message: joinFirst(errs).Error(), Permanent: true}

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"cmp"
@@ -8,7 +8,6 @@ import (
 	"io"
 	"path"
 	"strings"
-	"sync"
 	"time"
 
 	"muster/node/frameworks/services/protection"
@@ -16,10 +15,7 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// uploadTimeout is how long a restore waits for a user to start, or repeat, the upload of a file.
-const uploadTimeout = 15 * time.Minute
-
-func (v mover) restore(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) restore(ctx context.Context, m protection.Move) error {
 	reader, err := v.chooseReader(ctx, m)
 	if err != nil {
 		return err
@@ -35,7 +31,7 @@ func (v mover) restore(ctx context.Context, m protection.Move) error {
 		}
 	}
 	var result wire.Result
-	began := time.Now()
+	began := v.now()
 	switch {
 	case upload != nil:
 		result, err = v.sendRestore(ctx, m, request, upload)
@@ -49,31 +45,61 @@ func (v mover) restore(ctx context.Context, m protection.Move) error {
 	}
 	v.setProgress(wire.Progress{})
 	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: protection.Transfer{
-		Bytes: result.Bytes, Seconds: time.Since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
+		Bytes: result.Bytes, Seconds: v.since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
 		Lineage: result.Lineage,
 	}})
 }
 
 // sendRestore sends a request to the target, followed by an archive, which it closes.
-func (v mover) sendRestore(ctx context.Context, m protection.Move, r wire.Request, archive io.ReadCloser) (wire.Result, error) {
-	var sending sync.WaitGroup
-	defer sending.Wait()
+func (v moveAttempt) sendRestore(
+	ctx context.Context, m protection.Move, r wire.Request, archive io.ReadCloser,
+) (wire.Result, error) {
+	s, err := v.open(ctx, m.Secondary.Reservation(), r)
+	if err != nil {
+		archive.Close()
+		return wire.Result{}, err
+	}
+
+	join := v.startTask(func() {
+		_, err := io.Copy(s, archive)
+		s.endUpload(err)
+	})
+	defer join()
 	defer archive.Close()
+	defer s.Close()
+	return s.await(v.setProgress, nil)
+}
+
+// relayRestore passes a backup from the reader's directory to the target. The keys go only to the target.
+func (v moveAttempt) relayRestore(
+	ctx context.Context, m protection.Move, reader Node, r wire.Request,
+) (wire.Result, error) {
+	fetch := wire.Request{Operation: wire.Fetch, Service: r.Service, Index: r.Index, Store: r.Store}
+	r.Store = nil
 	s, err := v.open(ctx, m.Secondary.Reservation(), r)
 	if err != nil {
 		return wire.Result{}, err
 	}
-	defer s.close()
-	sending.Go(func() {
-		if _, err := io.Copy(s.out, archive); err != nil || s.out.EndData() != nil {
-			s.close()
-		}
+
+	var fetched wire.Result
+	var fetchErr error
+	join := v.startTask(func() {
+		fetched, fetchErr = v.callStored(ctx, reader, fetch, nil, s)
+		s.endUpload(fetchErr)
 	})
-	return s.await(v.setProgress, nil)
+	result, err := s.await(v.setProgress, nil)
+	s.Close()
+	join()
+
+	if fetchErr != nil && outcomeOf(err) == protection.Interrupted {
+		err = fetchErr
+	}
+	result.Location = fetched.Location
+	return result, err
 }
 
 // restoreRequest chooses the backup and the keys for a restore.
-func (v mover) restoreRequest(ctx context.Context, m protection.Move, reader Node) (wire.Request, error) {
+func (v moveAttempt) restoreRequest(ctx context.Context, m protection.Move, reader Node) (wire.Request, error) {
 	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index, SizePercent: m.SizePercent}
 	definition, err := v.definition(ctx, m.Service)
 	if err != nil {
@@ -104,7 +130,7 @@ func (v mover) restoreRequest(ctx context.Context, m protection.Move, reader Nod
 
 // chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because the
 // target does not know which data was abandoned.
-func (v mover) chooseOnBranch(
+func (v moveAttempt) chooseOnBranch(
 	ctx context.Context, m protection.Move, reader Node, q backups.Query, live protection.Branch,
 ) (protection.Move, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
@@ -131,24 +157,11 @@ func (v mover) chooseOnBranch(
 }
 
 // restoreSource returns the store from which the target of a restore reads.
-func (v mover) restoreSource(m protection.Move, q backups.Query) (*wire.Store, error) {
+func (v moveAttempt) restoreSource(m protection.Move, q backups.Query) (*wire.Store, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err
 	}
 	store.Node, store.Lineage = q.Node, q.Lineage
 	return store, nil
-}
-
-func (v mover) awaitUpload(ctx context.Context) (io.ReadCloser, error) {
-	v.awaitsUpload.Store(true)
-	defer v.awaitsUpload.Store(false)
-	select {
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	case upload := <-v.uploads:
-		return upload, nil
-	case <-time.After(uploadTimeout):
-		return nil, errors.New("the backup file was not uploaded: run `muster volume restore` again")
-	}
 }

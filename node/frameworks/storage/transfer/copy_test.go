@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"context"
@@ -85,7 +85,7 @@ func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []s
 			}
 		}
 	}
-	w := New(Config{
+	w := newLiveWorker(LiveConfig{
 		Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 		Peer: func(agent string) string { return agent },
 		Term: func() uint64 { return 1 },
@@ -96,7 +96,7 @@ func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []s
 		},
 	})
 	m := must(s.MoveByID("m"))
-	err := mover{w, &job{attempt: m.Attempt}, "m"}.copyInstance(t.Context(), m)
+	err := moveAttempt{w.Worker, &job{attempt: m.Attempt}, "m"}.copyInstance(t.Context(), m)
 	serving.Wait()
 	return requests, must(s.MoveByID("m")), err
 }
@@ -142,7 +142,7 @@ func TestMoveContinuesIfItsInstanceResumesDuringARequest(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			New(Config{
+			newLiveWorker(LiveConfig{
 				Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 				Peer: func(agent string) string { return agent },
 				Term: func() uint64 { return 1 },

@@ -1,11 +1,10 @@
-package mover
+package transfer
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -65,22 +64,25 @@ const maxInspectedCopies = 64
 // is asked again by a later call.
 func (w *Worker) LearnConditions(ctx context.Context) error {
 	var copies []services.VolumeSet
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		copies = s.CopiesWithUnknownCondition(now)
+	if err := w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
+		copies = c.CopiesWithUnknownCondition(now)
 		return nil
 	}); err != nil || len(copies) == 0 {
 		return err
 	}
 
 	// In a fixed order, copies that always fail could crowd out the others.
-	rand.Shuffle(len(copies), func(a, b int) { copies[a], copies[b] = copies[b], copies[a] })
+	for n := range copies {
+		other := w.cfg.Runtime.Random(int64(n + 1))
+		copies[n], copies[other] = copies[other], copies[n]
+	}
 	copies = copies[:min(len(copies), maxInspectedCopies)]
-	results, errs := queryConcurrently(ctx, copies, w.inspect)
-	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+	results, errs := queryConcurrently(ctx, w, copies, w.inspect)
+	return w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		for n, state := range results {
 			if errs[n] == nil && !state.Time.IsZero() { // the node has the record of a complete pass
 				reported := protection.Condition{Reported: now, Verified: state.Verified, Damage: damageOf(state, nil)}
-				s.RecordCondition(copies[n].Instance, reported)
+				c.RecordCondition(copies[n].Instance, reported)
 			}
 		}
 		return nil

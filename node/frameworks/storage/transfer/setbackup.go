@@ -1,9 +1,8 @@
-package mover
+package transfer
 
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,11 +20,11 @@ import (
 // archives only if services.Scheduler.SharesArchive does not apply.
 
 func (w *Worker) readBackups(
-	ctx context.Context, read func(*services.Scheduler) []services.BackupStatus,
+	ctx context.Context, read func(Catalog) []services.BackupStatus,
 ) ([]services.BackupStatus, error) {
 	var all []services.BackupStatus
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		all = read(s)
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		all = read(c)
 		return nil
 	}); err != nil {
 		return nil, err // the function may still be writing to all
@@ -54,7 +53,9 @@ func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
 		}
 		plans[n].lastCopy = due.Copies[plans[n].volumes.Instance]
 		store := plans[n].to.Store
-		store.Scheduled, store.Keep, store.OtherDisk = true, b.Backup.Keep, !due.Due
+		store.Scheduled = true
+		store.Keep = b.Backup.Keep
+		store.OtherDisk = !due.Due
 	}
 	var results []wire.Result
 	if oneArchive {
@@ -73,7 +74,7 @@ func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
 		outcomes = append(outcomes, w.outcomeOfBackup(ctx, set[n], protection.BackupResult{}, err))
 		for _, b := range set[n+1:] {
 			if b.Runnable() {
-				outcomes = append(outcomes, func(s *services.Scheduler, now time.Time) { s.PostponeBackup(now, b.Service, b.Index) })
+				outcomes = append(outcomes, func(c Catalog, now time.Time) { c.PostponeBackup(now, b.Service, b.Index) })
 			}
 		}
 	}
@@ -86,11 +87,11 @@ func (w *Worker) readDueSet(
 	ctx context.Context, due *services.BackupStatus,
 ) (_ []services.BackupStatus, oneArchive bool, _ error) {
 	var shared bool
-	set, err := w.readBackups(ctx, func(s *services.Scheduler) []services.BackupStatus {
-		set := slices.DeleteFunc(s.BackupSet(due.Service, due.Index), func(b services.BackupStatus) bool {
+	set, err := w.readBackups(ctx, func(c Catalog) []services.BackupStatus {
+		set := slices.DeleteFunc(c.BackupSet(due.Service, due.Index), func(b services.BackupStatus) bool {
 			return b.State == services.Lost
 		})
-		shared = s.SharesArchive(set)
+		shared = c.SharesArchive(set)
 		return set
 	})
 	if err != nil {
@@ -140,7 +141,7 @@ func (w *Worker) backUpSeparately(
 	from, release, err := w.holdCopies(ctx, plans)
 	var ticket string
 	if err == nil && from == nil {
-		ticket = rand.Text()
+		ticket = w.cfg.Runtime.NewTicket()
 		from, release, err = w.holdSnapshot(ctx, plans, ticket, progress)
 	}
 	if err != nil {
@@ -153,7 +154,7 @@ func (w *Worker) backUpSeparately(
 			return results, err
 		}
 		r.Ticket, r.FromCopy = ticket, ticket == ""
-		r.MayBeRelocated = r.MayBeRelocated || n > 0 && p.volumes.HasGroupBackups // a user has named only the first
+		r.MayBeRelocated = r.MayBeRelocated || (n > 0 && p.volumes.HasGroupBackups) // a user has named only the first
 		result, err := w.call(ctx, from[n], r, progress, nil)
 		if err != nil {
 			return results, err
@@ -219,7 +220,8 @@ func (w *Worker) holdSnapshot(
 		if err := w.checkPool(ctx, p.volumes, p.to.Store); err != nil {
 			return nil, nil, err
 		}
-		if volumes = append(volumes, p.volumes.Reservation); n > 0 {
+		volumes = append(volumes, p.volumes.Reservation)
+		if n > 0 {
 			r.With = append(r.With, companionsOf(p.volumes.Reservation)...)
 		}
 	}
@@ -228,30 +230,29 @@ func (w *Worker) holdSnapshot(
 		return nil, nil, err
 	}
 	if _, err := s.await(progress, nil); err != nil {
-		s.close()
+		s.Close()
 		return nil, nil, err
 	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
+	join := w.startTask(func() {
 		_, _ = s.await(nil, nil) // consumes the progress events; if the snapshot ends early, the next backup fails
-	}()
-	return volumes, func() { s.close(); <-ended }, nil
+	})
+	return volumes, func() { s.Close(); join() }, nil
 }
 
 const singleVolumeAdvice = "name a backup that `muster volume show` lists, or restore one volume with --single-volume"
 
 // chooseCommonBackup returns m with the name of the newest backup of an instant for which the other volumes that are
 // being restored have backups too. It returns m unchanged if there are no such volumes.
-func (v mover) chooseCommonBackup(ctx context.Context, m protection.Move, reader Node) (protection.Move, error) {
-	others, err := v.readBackups(ctx, func(s *services.Scheduler) []services.BackupStatus {
-		return s.RestoredWith(m.Service, m.Index)
+func (v moveAttempt) chooseCommonBackup(ctx context.Context, m protection.Move, reader Node) (protection.Move, error) {
+	others, err := v.readBackups(ctx, func(c Catalog) []services.BackupStatus {
+		return c.RestoredWith(m.Service, m.Index)
 	})
 	if err != nil || len(others) == 0 {
 		return m, err
 	}
 	own := services.BackupStatus{}
-	own.Service, own.Index, own.Role = m.Service, m.Index, m.Secondary.Role
+	own.VolumeSet = services.VolumeSet{Service: m.Service, Index: m.Index}
+	own.Role = m.Secondary.Role
 	own.Backup.To, own.Backup.Secret = m.Archive, m.Secret
 	var lists []backups.Listing
 	var names []string

@@ -1,4 +1,4 @@
-package mover
+package transfer
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
@@ -21,34 +20,26 @@ const (
 	maxLaterPasses = 32
 )
 
-type passQueue struct {
-	id    string // of an agent or an instance
-	limit int
-}
-
 // runStandby updates a copy at its interval. Only this job writes to the copy, until a move needs it.
 func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 	timer := protection.PassTimer{Interval: p.Interval}
-	wait := timer.First(time.Now(), p.Last)
+	wait := timer.First(w.cfg.Runtime.WallClock(), p.Last)
 	j.copyComplete.Store(!p.Last.IsZero())
 	for {
-		var requester chan<- error
-		select {
-		case <-ctx.Done():
+		request, ok := w.awaitNextPass(ctx, j, wait)
+		if !ok {
 			return
-		case <-j.adopted:
-			return
-		case requester = <-j.passRequests:
-		case <-time.After(wait):
 		}
-		began, err := w.runPass(ctx, j, p.Copy.Instance, requester == nil)
-		if requester != nil {
-			requester <- err
+		began, err := w.runPass(ctx, j, p.Copy.Instance, request == nil)
+		if request != nil {
+			request.err = err
+			close(request.done)
 		}
+
 		if deferred, ok := errors.AsType[deferredError](err); ok {
 			wait = deferred.remaining
 		} else if err == nil {
-			wait = timer.AfterSuccess(time.Now(), began)
+			wait = timer.AfterSuccess(w.now(), began)
 		} else {
 			wait = timer.AfterFailure()
 		}
@@ -96,9 +87,10 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool)
 		return began, err
 	}
 	defer unlock()
-	began = time.Now()
+	began = w.now()
 	// The job of each copy in a set runs the passes of all, so another job may just have run this one.
-	if age := began.Sub(p.Last); scheduled && p.Set != nil && p.IsAligned() && age >= 0 && age < p.Interval*3/4 {
+	age := w.cfg.Runtime.WallClock().Sub(p.Last)
+	if scheduled && p.Set != nil && p.IsAligned() && age >= 0 && age < p.Interval*3/4 {
 		j.copyComplete.Store(true)
 		return began, deferredError{p.Interval - age}
 	}
@@ -113,37 +105,13 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool)
 
 func (w *Worker) passOf(ctx context.Context, id string) (protection.Pass, error) {
 	var p protection.Pass
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
-		p, err = s.PassOf(id)
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) (err error) {
+		p, err = c.PassOf(id)
 		return err
 	}); err != nil {
 		return protection.Pass{}, err // the function may still be writing to p
 	}
 	return p, nil
-}
-
-// enterQueues takes a place in each queue, in the given order. It gives up when obsolete is closed.
-func (w *Worker) enterQueues(ctx context.Context, obsolete <-chan struct{}, all ...passQueue) (leave func(), _ error) {
-	var taken []chan struct{}
-	leave = func() {
-		for _, slots := range taken {
-			<-slots
-		}
-	}
-	for _, q := range all {
-		slots, _ := w.passQueues.LoadOrStore(q, make(chan struct{}, q.limit))
-		select {
-		case slots.(chan struct{}) <- struct{}{}:
-			taken = append(taken, slots.(chan struct{}))
-		case <-obsolete:
-			leave()
-			return nil, services.ErrObsolete
-		case <-ctx.Done():
-			leave()
-			return nil, context.Cause(ctx)
-		}
-	}
-	return leave, nil
 }
 
 func sourceQueues(p protection.Pass) (all []passQueue) {
@@ -156,7 +124,7 @@ func sourceQueues(p protection.Pass) (all []passQueue) {
 // lockSources waits until no other pass reads the sources of p, because a second pass would cancel the first. For a
 // set, it returns the current pass from read.
 func (w *Worker) lockSources(
-	ctx context.Context, obsolete <-chan struct{}, p protection.Pass, read func() (protection.Pass, error),
+	ctx context.Context, obsolete Signal, p protection.Pass, read func() (protection.Pass, error),
 ) (_ protection.Pass, unlock func(), err error) {
 	for {
 		locked := sourceQueues(p)
@@ -166,7 +134,8 @@ func (w *Worker) lockSources(
 		if p, err = read(); err == nil && slices.Equal(sourceQueues(p), locked) {
 			return p, unlock, nil
 		}
-		if unlock(); err != nil {
+		unlock()
+		if err != nil {
 			return p, nil, err
 		}
 	}
@@ -178,8 +147,8 @@ func (w *Worker) updateBorrowedStandby(
 ) (wire.Result, error) {
 	read := func() (protection.Pass, error) {
 		p := own
-		if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-			p.Set = s.PassSet(own.Copy.Instance)
+		if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+			p.Set = c.PassSet(own.Copy.Instance)
 			return nil
 		}); err != nil {
 			return own, err // the function may still be writing to p
@@ -206,7 +175,7 @@ type passMode struct {
 
 // updateStandby transfers and reports one pass. The reports of all its parts are stored together.
 func (w *Worker) updateStandby(ctx context.Context, j *job, p protection.Pass, mode passMode) (wire.Result, error) {
-	began, reports := time.Now(), []protection.PassReport{}
+	began, reports := w.cfg.Runtime.WallClock(), []protection.PassReport{}
 	for _, part := range p.Parts() {
 		reports = append(reports, protection.PassReport{Copy: part.Copy.Instance, Time: began})
 	}
@@ -221,9 +190,9 @@ func (w *Worker) updateStandby(ctx context.Context, j *job, p protection.Pass, m
 		j.copyComplete.Store(true)
 	}
 	// The scheduler must also learn of a pass that has failed.
-	reportErr := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+	reportErr := w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		for _, r := range reports {
-			s.FinishPass(now, r)
+			c.FinishPass(now, r)
 		}
 		return nil
 	})
@@ -254,7 +223,10 @@ func (w *Worker) transferPass(
 		if mode.deferrable && s.Remaining > 0 {
 			return deferredError{s.Remaining}
 		}
-		r.Operation, r.Time, r.Seeds, r.With = wire.Follow, reports[0].Time, seedsOf(p), copies
+		r.Operation = wire.Follow
+		r.Time = reports[0].Time
+		r.Seeds = seedsOf(p)
+		r.With = copies
 		r.PassOptions = mode.PassOptions
 		for _, other := range publish.With {
 			r.Sources = append(r.Sources, other.Volume)
@@ -265,7 +237,9 @@ func (w *Worker) transferPass(
 		for n, part := range parts {
 			report, count := &reports[n], min(len(part.Source.Volumes), len(lineages))
 			report.Lineage, lineages = backups.CombineLineages(lineages[:count]), lineages[count:]
-			report.Frozen, report.Verified, report.Repaired = definition.Duration(result.Frozen), result.Verified, result.Repaired
+			report.Frozen = definition.Duration(result.Frozen)
+			report.Verified = result.Verified
+			report.Repaired = result.Repaired
 			isCause := func(v placement.Volume) bool { return v.ID == failure.Volume }
 			if failed && (len(parts) == 1 || slices.ContainsFunc(part.Copy.Volumes, isCause)) {
 				report.Missing, report.Diverged = failure.Missing, failure.Outdated

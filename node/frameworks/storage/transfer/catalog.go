@@ -1,0 +1,86 @@
+package transfer
+
+import (
+	"time"
+
+	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/backups"
+)
+
+// Catalog has the stored records from which a Worker reads its work, and to which it reports the results.
+type Catalog interface {
+	definitions
+	moveRecords
+	passRecords
+	backupSchedule
+	backupSources
+	backupHistory
+	backupSearches
+	groupCopies
+	copyConditions
+}
+
+type definitions interface {
+	App(id string) *definition.App
+	PoolMismatch(a *definition.App, agent string) string
+}
+
+type moveRecords interface {
+	Moves() []protection.Move
+	MoveByID(id string) (protection.Move, error)
+	ReportMove(now time.Time, r protection.MoveReport) error
+}
+
+type passRecords interface {
+	Passes() []protection.Pass
+	PassOf(id string) (protection.Pass, error)
+	PassSet(id string) []protection.Pass
+	FinishPass(now time.Time, r protection.PassReport)
+}
+
+type backupSchedule interface {
+	RunnableBackups() (runnable []services.BackupStatus, failing int)
+	FinishBackup(now time.Time, service string, index int, result protection.BackupResult)
+	PostponeBackup(now time.Time, service string, index int)
+	RecordManualBackup(service string, index int, backup protection.BackupResult)
+}
+
+type backupSources interface {
+	VolumesAt(service string, index *int) (services.VolumeSet, error)
+	StandbyObstacle(v services.VolumeSet) (why string, wanted bool)
+	BackupSet(service string, index int) []services.BackupStatus
+	SharesArchive(set []services.BackupStatus) bool
+	WriterVolumeIDs(id string) []string
+}
+
+type backupHistory interface {
+	LiveBranch(service string, index int) (backups.Query, protection.Branch)
+	BackupQuery(service string, index int) backups.Query
+	StandbysOf(service string, index int) []placement.Reservation
+	RestoredWith(service string, index int) []services.BackupStatus
+}
+
+type backupSearches interface {
+	BackupSearches() []protection.BackupSearch
+	FinishBackupSearch(now time.Time, search protection.BackupSearch, found []backups.Backup, untrusted ...backups.Backup)
+	FailBackupSearch(now time.Time, search protection.BackupSearch, why string, permanent bool)
+}
+
+type groupCopies interface {
+	Arrangements(now time.Time) []protection.Arrangement
+	FinishArrangement(now time.Time, r protection.ArrangementReport)
+	AwaitedCopyLists() []placement.Node
+	AgentsToSearchForCopies() []placement.Node
+	RecordCopyList(now time.Time, agent string, listed []protection.ShelvedCopy)
+}
+
+type copyConditions interface {
+	CopiesWithUnknownCondition(now time.Time) []services.VolumeSet
+	RecordCondition(id string, reported protection.Condition)
+	RecordVerification(id string, result protection.Condition)
+	UndatedOrphans(machines []placement.Machine) []services.VolumeSet
+	DateOrphan(v services.VolumeSet, pass time.Time, lineage string)
+}
