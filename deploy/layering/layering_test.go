@@ -273,7 +273,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/controller": {"node/apitypes", "node/netmap", "offers/resource", "offers/tenant", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/object":     {},
-	"node/frameworks/simulation":            {"node/agent/precheck", "node/migrate", "node/netmap", "node/problems", "node/replacement", "node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},
+	"node/frameworks/simulation":            {"node/agent/diskspace", "node/agent/trash", "node/agent/volume", "node/volumes", "node/agent/precheck", "node/migrate", "node/netmap", "node/problems", "node/replacement", "node/secrets/catalog", "node/frameworks", "offers"},
 	"node/frameworks/jobs/cron":             {},
 	"node/frameworks/jobs/results":          {"node/agent/sandbox", "node/agent/state", "node/frameworks/groups", "node/frameworks/placement", "isolate", "offers/acl", "offers/mesos", "offers/tenant", "p2p/host"},
 	"node/frameworks/jobs/metronome":        {"node/lib/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},

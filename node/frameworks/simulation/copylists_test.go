@@ -7,46 +7,25 @@ import (
 
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/wire"
 )
 
 // This file covers the group volumes after a snapshot was restored.
 
-// startListings imitates the worker, which has each node list its copies.
-func (w *world) startListings() {
-	for _, awaited := range w.scheduler().AwaitedCopyLists() {
-		job := "list " + awaited.Agent
-		if w.arranging[job] == w.term {
-			continue
-		}
-		w.arranging[job] = w.term
-		w.inTerm(w.jitter()+500*time.Millisecond, func() {
-			n, _ := w.directoriesOf(&services.Instance{Agent: awaited.Agent})
-			var listed []protection.ShelvedCopy
-			if n != nil {
-				listed = n.listCopies()
-			}
-			w.services.enqueue(func(b *batch) {
-				delete(w.arranging, job)
-				if n != nil {
-					w.scheduler().RecordCopyList(b.now, awaited.Agent, listed)
-				}
-			})
-		})
-	}
-}
-
-func (n *node) listCopies() (listed []protection.ShelvedCopy) {
+func (n *node) listCopies() (listed []wire.ShelvedCopy) {
 	for _, key := range slices.Sorted(maps.Keys(n.groups.installed)) {
 		c := n.groups.installed[key]
 		if c == nil {
 			continue
 		}
 		if c.id == "" {
-			listed = append(listed, protection.ShelvedCopy{ID: key + "#", Generation: c.generation, Installed: true})
+			listed = append(listed, wire.ShelvedCopy{ID: key + "#", Generation: c.generation, Installed: true})
 			continue
 		}
 		inUse := n.usesGroupVolume(key)
-		listed = append(listed, protection.ShelvedCopy{ID: c.id, Generation: c.generation, Installed: true, InUse: inUse})
+		listed = append(listed, wire.ShelvedCopy{
+			ID: c.id, Generation: c.generation, Lineage: c.lineage, Installed: true, InUse: inUse,
+		})
 
 		// A process that a recovery has left behind has acknowledged writes too, and the snapshot may know only those.
 		if l := n.w.groupLine(key); inUse && !slices.Contains(c.content, l.head) {
@@ -54,13 +33,17 @@ func (n *node) listCopies() (listed []protection.ShelvedCopy) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.groups.shelved)) {
-		c := protection.ShelvedCopy{ID: id, Generation: n.groups.shelved[id].generation}
-		if c.Generation == 0 {
-			c.Time = n.groups.shelved[id].passed
-		}
-		listed = append(listed, c)
+		listed = append(listed, describeShelved(n.groups.shelved[id]))
 	}
 	return listed
+}
+
+func describeShelved(v *volume) wire.ShelvedCopy {
+	c := wire.ShelvedCopy{ID: v.id, Generation: v.generation}
+	if v.isCompleteCopy() {
+		c.Time, c.Lineage = v.passed, v.lineage
+	}
+	return c
 }
 
 // forkGroupVolumes records that a user has decided between the branches of the data.

@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/services/protection"
 )
 
-// This file damages the standby copies of both kinds of volume, and imitates their checks.
+// This file damages the standby copies of both kinds of volume.
 
 // integrity is the state of a copy's files.
 type integrity int
@@ -29,21 +29,20 @@ func (i *integrity) verify() (ok bool) {
 	return *i == intact
 }
 
-func (i *integrity) finishPass() {
-	if *i == detected {
+// finishPass repairs the copy if the pass has compared all data, and reports whether it has.
+func (i *integrity) finishPass(compared bool) (repaired bool) {
+	repaired = *i == detected || (*i == decayed && compared)
+	if repaired {
 		*i = intact
 	}
+	return repaired
 }
 
-// integrityOf returns nil if no node has the copy.
-func (w *world) integrityOf(r placement.Reservation) *integrity {
-	id := r.Volumes[0].ID
+// directoryOf returns the first volume of a reservation, or nil if no node has it.
+func (w *world) directoryOf(r placement.Reservation) *volume {
 	for _, n := range w.nodes {
-		if v := n.volumes[id]; v != nil {
-			return &v.integrity
-		}
-		if r.Role == "" && n.groups.find(id) != nil {
-			return &n.groups.find(id).integrity
+		if v := n.findVolume(r.Role, r.Volumes[0].ID); v != nil {
+			return v
 		}
 	}
 	return nil
@@ -58,7 +57,7 @@ func (w *world) damageCopy(st step) {
 				!w.isUnused(v.Reservation)
 		})
 		if len(all) > 0 {
-			*w.integrityOf(all[st.number(0)%len(all)].Reservation) = decayed
+			w.directoryOf(all[st.number(0)%len(all)].Reservation).integrity = decayed
 		}
 		return nil
 	})
@@ -74,16 +73,21 @@ func (w *world) isUnused(r placement.Reservation) bool {
 	return v != nil && v.generation == 0
 }
 
-// failsCheck imitates the check with which the worker begins a recovery or an attachment.
-func (w *world) failsCheck(m protection.Move) bool {
-	return m.Phase == protection.Copying && m.RestoresCopy() && m.OnDamage == protection.AvoidDamage &&
-		w.isUnused(m.From.Reservation()) && !w.integrityOf(m.From.Reservation()).verify()
+// observeDamage records whether a move's copy is damaged, up to the batch in which the worker reports it as copied.
+func (w *world) observeDamage(m protection.Move, known *moveModel) {
+	if v := known.reading; v != nil && v.generation == 0 {
+		known.readsDamage = v.integrity != intact
+	}
+	known.reading = nil
+	if m.Phase == protection.Copying && m.RestoresCopy() {
+		known.reading = w.directoryOf(m.From.Reservation())
+	}
 }
 
 // learnConditions does what the API does before a recovery.
 func (w *world) learnConditions(now time.Time) {
 	for _, v := range w.scheduler().CopiesWithUnknownCondition(now) {
-		if w.isUnused(v.Reservation) && *w.integrityOf(v.Reservation) == detected {
+		if w.isUnused(v.Reservation) && w.directoryOf(v.Reservation).integrity == detected {
 			w.scheduler().RecordCondition(v.Instance, protection.Condition{Reported: now, Damage: damagedFile})
 		}
 	}

@@ -15,9 +15,11 @@ import (
 func (w *world) newVolume(r *mesos.Resource) *volume {
 	return &volume{
 		id: volumeID(r), instance: reservedFor(r), role: r.LastReservation().GetRole(),
-		lineage: fmt.Sprintf("f%09x000000", w.nextSerial()),
+		lineage: w.newLineage(),
 	}
 }
+
+func (w *world) newLineage() string { return fmt.Sprintf("f%09x000000", w.nextSerial()) }
 
 // outdated reports whether an agent rejects a command that expects the given generation.
 func (w *world) outdated(v *volume, expected uint64) bool {

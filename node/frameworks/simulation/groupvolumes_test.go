@@ -16,22 +16,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// This file imitates the group volumes of the nodes, and the worker's requests for them. Its oracle follows the
-// acknowledged writes of services and jobs that share volumes.
-
-// groupCopy is a directory of a group volume.
-type groupCopy struct {
-	id         string // "" until it is adopted
-	generation uint64
-	content    []uint64
-	integrity  integrity
-	passed     time.Time // of its last pass
-}
+// This file imitates the group volumes of the nodes. Its oracle follows the acknowledged writes of services and jobs
+// that share volumes.
 
 // groupDisk holds a node's group volumes. Their keys are the paths that tasks mount.
 type groupDisk struct {
-	installed map[string]*groupCopy // by key; nil if the volume has left
-	shelved   map[string]*groupCopy // by ID
+	installed map[string]*volume // by key; nil if the volume has left
+	shelved   map[string]*volume // by ID
 }
 
 // groupLine follows the data of one group volume.
@@ -45,11 +36,11 @@ type groupLine struct {
 	splitTerm  uint64
 }
 
-func newGroupDisk() groupDisk { return groupDisk{map[string]*groupCopy{}, map[string]*groupCopy{}} }
+func newGroupDisk() groupDisk { return groupDisk{map[string]*volume{}, map[string]*volume{}} }
 
 func keyOf(copyID string) string { return copyID[:strings.LastIndex(copyID, "#")] }
 
-func (d groupDisk) find(id string) *groupCopy {
+func (d groupDisk) find(id string) *volume {
 	if c := d.installed[keyOf(id)]; c != nil && c.id == id {
 		return c
 	}
@@ -89,7 +80,9 @@ func (w *world) mountGroupVolumes(p *process) bool {
 		}
 	}
 	for _, key := range p.groupMounts() {
-		disk.installed[key] = cmp.Or(disk.installed[key], &groupCopy{generation: generation.First})
+		if disk.installed[key] == nil {
+			disk.installed[key] = &volume{generation: generation.First, lineage: w.newLineage()}
+		}
 		l, content := w.groupLine(key), disk.installed[key].content
 		if p.serial < l.waived || l.forked {
 			continue
@@ -133,96 +126,16 @@ func (w *world) waiveGroupVolume(key string) {
 }
 
 // groupCopyAt returns a copy, and its node if that is reachable.
-func (w *world) groupCopyAt(r placement.Reservation) (*node, *groupCopy) {
-	for _, n := range w.nodes {
-		if n.id == r.Agent && n.registered && !n.partitioned {
-			return n, n.groups.find(r.Volumes[0].ID)
-		}
-	}
-	return nil, nil
-}
-
-// startArrangements imitates the worker. A request reaches its node after a delay, even if it is obsolete by then.
-func (w *world) startArrangements(b *batch) {
-	due := w.scheduler().Arrangements(b.now)
-	slices.SortFunc(due, func(a, b protection.Arrangement) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
-	for _, a := range due {
-		job := fmt.Sprint(a)
-		if w.arranging[job] == w.term {
-			continue
-		}
-		w.arranging[job] = w.term
-		w.inTerm(w.jitter()+10*time.Millisecond, func() {
-			report := w.arrange(a)
-			w.services.enqueue(func(b *batch) {
-				delete(w.arranging, job)
-				w.scheduler().FinishArrangement(b.now, report)
-			})
-		})
-	}
-}
-
-// awaitsCreation reports whether a copy is about to be created. The worker waits for that.
-func (w *world) awaitsCreation(r placement.Reservation) bool {
-	return slices.ContainsFunc(w.scheduler().Arrangements(w.wallClock()), func(a protection.Arrangement) bool {
-		return a.Action == protection.Create && a.Copy.Instance == r.Instance
-	})
-}
-
-func (w *world) arrange(a protection.Arrangement) protection.ArrangementReport {
-	r, id := protection.ArrangementReport{Arrangement: a}, a.Copy.Volumes[0].ID
-	n, c := w.groupCopyAt(a.Copy)
+func (w *world) groupCopyAt(r placement.Reservation) (*node, *volume) {
+	n := w.reachableNode(r.Agent)
 	if n == nil {
-		r.Error = "the node is unavailable"
-		return r
+		return nil, nil
 	}
-	disk, key := n.groups, keyOf(id)
-	old, recorded := disk.installed[key]
-	switch {
-	case a.Action == protection.Create:
-		if c == nil {
-			disk.shelved[id] = &groupCopy{id: id}
-		}
-		return r
-	case a.Action == protection.Adopt && disk.shelved[id] == nil &&
-		(old != nil && old.generation%2 == 1 || !recorded && !a.Used):
-		c = cmp.Or(old, &groupCopy{generation: generation.First})
-		c.id, disk.installed[key] = id, c
-	case a.Action == protection.Adopt:
-		r.Error = "the volume is missing or fenced"
-		return r
-	case c == nil:
-		r.Error, r.Superseded = "the node lacks the copy", old != nil && old.id != "" &&
-			old.generation > a.Copy.Generation
-		r.Missing = !r.Superseded
-		return r
-	case c.generation > a.Copy.Generation:
-	case (c == old) == (a.Action != protection.Install) && n.usesGroupVolume(key):
-		r.Error, r.InUse = "a task uses the volume", true
-	case a.Action == protection.Install && c != old && old != nil && old.id != "" &&
-		old.generation >= a.Copy.Generation:
-		r.Error, r.Superseded = "the node uses a newer copy", true
-	case a.Action == protection.Install:
-		if old != nil && old != c {
-			disk.shelved[old.id] = old
-		}
-		delete(disk.shelved, id)
-		c.generation, disk.installed[key] = a.Copy.Generation, c
-	default:
-		if disk.shelved[id] = c; c == old {
-			disk.installed[key] = nil
-		}
-		if a.Action == protection.Discard {
-			w.checkGroupErasure(key, c)
-			delete(disk.shelved, id)
-		}
-	}
-	r.Generation = c.generation
-	return r
+	return n, n.groups.find(r.Volumes[0].ID)
 }
 
 // checkGroupErasure checks that a deleted copy does not have the last write alone.
-func (w *world) checkGroupErasure(key string, deleted *groupCopy) {
+func (w *world) checkGroupErasure(key string, deleted *volume) {
 	l := w.groupLine(key)
 	if l.free || !slices.Contains(deleted.content, l.head) || deleted.generation%2 == 0 {
 		return // a fenced copy is deleted only by a user, and a passive one has no writes of its own
@@ -232,63 +145,6 @@ func (w *world) checkGroupErasure(key string, deleted *groupCopy) {
 	}) {
 		w.fail("data-lost", "the copy %s is deleted with the last write", deleted.id)
 	}
-}
-
-// transferGroup is transfer for the move of a group volume.
-func (w *world) transferGroup(m protection.Move) protection.MoveOutcome {
-	target, into := w.groupCopyAt(m.Secondary.Reservation())
-	copying := m.Phase == protection.Copying
-	switch {
-	case (target == nil || w.awaitsCreation(m.Secondary.Reservation())) && (copying || m.CopiesInstance()):
-		return protection.Interrupted
-	case into == nil && (copying || m.CopiesInstance()):
-		return protection.NotCreated
-	case copying && (m.Reverting || m.InPlace() && m.RestoresCopy()):
-		return protection.Copied
-	case !copying && m.Current == nil:
-		return protection.Interrupted
-	}
-	from := m.Current
-	if copying && m.RestoresCopy() {
-		from = m.From
-	}
-	source, original := w.groupCopyAt(from.Reservation())
-	switch {
-	case original == nil || !copying && source.usesGroupVolume(keyOf(original.id)):
-		return protection.Interrupted
-	case original.generation > from.Reservation().Generation:
-		return protection.Outdated
-	case !copying:
-		original.generation = from.Reservation().Generation
-	}
-	if copying || m.CopiesInstance() {
-		if into.generation > 0 {
-			return protection.Outdated
-		}
-		into.content, into.passed = original.content, w.wallClock()
-	}
-	if copying {
-		return protection.Copied
-	}
-	return protection.Finalized
-}
-
-// runGroupPass is runPass for the standby copy of a group volume.
-func (w *world) runGroupPass(p protection.Pass) {
-	r := protection.PassReport{Copy: p.Copy.Instance, Time: w.wallClock(), Lineage: "1", Error: "a node is unavailable"}
-	target, into := w.groupCopyAt(p.Copy)
-	switch _, source := w.groupCopyAt(p.Source); {
-	case source == nil || target == nil || source.generation > p.Source.Generation || w.awaitsCreation(p.Copy):
-	case into == nil:
-		r.Missing, r.NotCreated = !p.Last.IsZero(), p.Last.IsZero()
-	case into.generation > 0:
-		r.Diverged = true
-	default:
-		into.content, into.passed, r.Error = source.content, r.Time, ""
-		into.integrity.finishPass()
-	}
-	w.services.enqueue(func(b *batch) { w.scheduler().FinishPass(b.now, r) })
-	w.schedulePass(p.Copy.Instance, p.Interval)
 }
 
 // recoverProject starts a recovery as the API does.

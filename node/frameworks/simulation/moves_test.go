@@ -8,18 +8,16 @@ import (
 
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/wire"
 )
 
-// moveModel is what the model knows about a move, from the stored state and from its own imitation of the worker.
+// moveModel is what the model knows about a move, from the stored state.
 type moveModel struct {
 	secondary *services.Instance // the secondary volumes as last stored
-	writes    map[*volume]int    // the source's write counts when the last pass copied it
 
-	readsDamage bool // its standby copy was damaged when the worker last worked on it
+	reading     *volume // the copy that a recovery or attachment is reading, if any
+	readsDamage bool    // that was a damaged standby copy
 }
-
-// workerInterval is the time between two steps of the simulated worker. Faults can come between a step and its report.
-const workerInterval = time.Second
 
 func (w *world) startMove(st step) {
 	r := services.MoveRequest{Kind: protection.Relocation, Service: st.args[0], Index: new(st.number(1))}
@@ -78,23 +76,21 @@ func idOf(i *services.Instance) string {
 
 // directoriesOf returns an instance's volumes, and its node if that is reachable. The list is nil if one is missing.
 func (w *world) directoriesOf(i *services.Instance) (n *node, list []*volume) {
-	at := slices.IndexFunc(w.nodes, func(n *node) bool { return n.id == i.Agent && n.registered && !n.partitioned })
-	if at < 0 {
+	if n = w.reachableNode(i.Agent); n == nil {
 		return nil, nil
 	}
 	for _, v := range i.Volumes {
-		list = append(list, w.nodes[at].volumes[v.ID])
+		list = append(list, n.volumes[v.ID])
 	}
 	if slices.Contains(list, nil) {
-		return w.nodes[at], nil
+		return n, nil
 	}
-	return w.nodes[at], list
+	return n, list
 }
 
-// observeMoves updates the model from the stored moves, and starts the worker if there is work.
+// observeMoves updates the model from the stored moves.
 func (w *world) observeMoves() {
-	moves := w.scheduler().Moves()
-	for _, m := range moves {
+	for _, m := range w.scheduler().Moves() {
 		known := w.moves[m.ID]
 		if known == nil {
 			known = &moveModel{}
@@ -102,6 +98,7 @@ func (w *world) observeMoves() {
 			w.checkAutomaticRestore(m)
 			w.restoreAttempts[m.Source] = true
 		}
+		w.observeDamage(m, known)
 		if known.secondary != nil && idOf(known.secondary) != idOf(m.Secondary) && (m.Phase == protection.Switched || m.Reverting) {
 			w.switchData(m, known)
 		}
@@ -114,10 +111,6 @@ func (w *world) observeMoves() {
 			}
 		}
 	}
-	if w.workerTerm != w.term && slices.ContainsFunc(moves, func(m protection.Move) bool { return m.Active() }) {
-		w.workerTerm = w.term
-		w.inTerm(workerInterval, func() { w.services.enqueue(w.work) })
-	}
 }
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
@@ -126,6 +119,7 @@ func (w *world) switchData(m protection.Move, known *moveModel) {
 	if services.GroupVolumePath(m.Service) != "" {
 		if m.Kind != protection.Relocation {
 			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID))
+			w.oracle.rewound[m.Service] = true
 		}
 		return
 	}
@@ -138,13 +132,8 @@ func (w *world) switchData(m protection.Move, known *moveModel) {
 		}
 		return
 	}
-	for v, writes := range known.writes {
-		if m.Kind == protection.Relocation && v.writes != writes {
-			w.fail("volume-lost", "%v was written to after its last copy", v.mark)
-		}
-	}
-	if m.Kind == protection.Relocation && len(known.writes) == 0 {
-		w.fail("volume-lost", "instance %d of %s has switched without a final copy", m.Index, m.Service)
+	if m.Kind == protection.Relocation {
+		w.checkFinalCopy(m, known.secondary)
 	}
 	for _, named := range known.secondary.Volumes {
 		s, c := slot{m.Service, strconv.Itoa(m.Index), named.Path}, w.claims[named.ID]
@@ -158,95 +147,34 @@ func (w *world) switchData(m protection.Move, known *moveModel) {
 	}
 }
 
-// work imitates one step of package worker for each move.
-func (w *world) work(*batch) {
-	w.workerTerm = 0
-	for _, m := range w.scheduler().Moves() {
-		if m.Phase != protection.Copying && m.Phase != protection.Finalizing || w.moves[m.ID] == nil {
-			continue
+// checkFinalCopy checks that the new volumes of a relocation have the last state of the old ones.
+func (w *world) checkFinalCopy(m protection.Move, target *services.Instance) {
+	for _, named := range target.Volumes {
+		v := w.created[named.ID]
+		if v == nil || v.origin == nil || !v.origin.stopped {
+			w.fail("volume-lost", "instance %d of %s has switched without a final copy", m.Index, m.Service)
 		}
-		r := protection.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: w.transfer(m)}
-		if r.Outcome != protection.Copied && r.Outcome != protection.Finalized {
-			r.Error = "a node is unavailable"
+		if source := v.origin.source; source.writes != v.origin.writes {
+			w.fail("volume-lost", "%v was written to after its last copy", source.mark)
 		}
-		if r.Outcome == protection.Damaged {
-			r.Error = damagedFile
-		}
-		w.inTerm(workerInterval/2, func() {
-			w.request(func(s *services.Scheduler, now time.Time) error { return s.ReportMove(now, r) })
-		})
 	}
 }
 
-func (w *world) transfer(m protection.Move) protection.MoveOutcome {
-	if m.Phase == protection.Copying && m.RestoresCopy() && w.isUnused(m.From.Reservation()) {
-		w.moves[m.ID].readsDamage = *w.integrityOf(m.From.Reservation()) != intact
+// checkVolumeRequest checks a request that has reached its node, even if the node will reject it.
+func (w *world) checkVolumeRequest(c *volumeCall) {
+	if c.Operation != wire.Fill {
+		return
 	}
-	if w.failsCheck(m) {
-		return protection.Damaged
+	if v := c.node.volumes[c.Volumes[0].ID]; v != nil && v.isStandby() {
+		w.fail("copy-overwritten", "a move writes to the standby copy %s in place", v.instance)
 	}
-	if services.GroupVolumePath(m.Service) != "" {
-		return w.transferGroup(m)
-	}
-	target, copies := w.directoriesOf(m.Secondary)
-	if m.Phase == protection.Copying || m.CopiesInstance() {
-		if target == nil || target.unmounted || target.full {
-			return protection.Interrupted
-		}
-		if copies == nil {
-			return protection.NotCreated
-		}
-	}
-	if m.Phase == protection.Copying && m.Reverting {
-		return protection.Copied
-	}
-	if m.Phase == protection.Copying && m.RestoresCopy() {
-		return w.useCopy(m, copies[0])
-	}
-	if m.Phase == protection.Copying && !m.CopiesInstance() {
-		return w.fill(m, copies[0], nil)
-	}
-	if m.Current == nil {
-		return protection.Interrupted
-	}
-	source, originals := w.directoriesOf(m.Current)
-	switch {
-	case originals == nil || source.unmounted:
-		return protection.Interrupted
-	case w.outdated(originals[0], m.Current.Reservation().Generation):
-		return protection.Outdated
-	case m.Phase == protection.Copying:
-		return w.copyInstance(m, copies[0], originals[0])
-	case source.uses(originals[0]):
-		return protection.Interrupted
-	}
-	w.moves[m.ID].writes = map[*volume]int{}
-	for _, v := range originals {
-		w.moves[m.ID].writes[v], v.generation = v.writes, m.Current.Reservation().Generation
-	}
-	if m.CopiesInstance() && w.copyInstance(m, copies[0], originals[0]) != protection.Copied {
-		return protection.Outdated
-	}
-	return protection.Finalized
 }
 
-// copyInstance imitates one pass of a relocation.
-func (w *world) copyInstance(m protection.Move, target, source *volume) protection.MoveOutcome {
-	if !m.UpdatesStandby() {
-		if target.isStandby() {
-			w.fail("copy-overwritten", "a move writes to the standby copy %s in place", target.instance)
-		}
-		return w.fill(m, target, source)
+// checkOverwrite is called before a move or a restore replaces a volume's data.
+func (w *world) checkOverwrite(v *volume) {
+	if w.oracle != nil && v.role != "" {
+		w.checkErasure(v, "overwritten")
 	}
-	r, outcome := protection.PassReport{Copy: m.From.ID(), Time: w.wallClock(), Lineage: source.lineage}, protection.Copied
-	if target.rejects(source) {
-		r.Error, r.Diverged, outcome = "the copy is newer than its source", true, protection.Outdated
-	} else {
-		w.overwriteCopy(target, source)
-		target.standby.sequence = w.nextSerial()
-	}
-	w.reportPass(r, target, source.lastWrite())
-	return outcome
 }
 
 // pendingMove describes a move that should have finished. It cancels the moves that cannot, as a user would.

@@ -47,6 +47,7 @@ type node struct {
 	total       resource.Set
 	volumes     map[string]*volume // by persistence ID
 	groups      groupDisk
+	exports     []*volumeCall      // the requests Publish and Snapshot, including some that have ended
 	processes   []*process         // processes whose status updates are not all acknowledged yet, or that still run
 	operations  []*mesos.Operation // operations, kept until they are acknowledged
 	draining    *mesos.DrainConfig

@@ -40,6 +40,9 @@ func (w *world) handleServiceEvent(e services.Event) {
 	if e.TagLookup != nil {
 		w.resolveTag(e.TagLookup)
 	}
+	if e.VolumeWork {
+		w.wakeWorker()
+	}
 }
 
 func (w *world) scheduler() *services.Scheduler { return w.services.core.(*services.Scheduler) }
@@ -80,15 +83,11 @@ func (w *world) recordDefinitions() {
 
 // observeServices checks the invariants after the services scheduler has stored a batch.
 func (w *world) observeServices(b *batch) {
-	w.finishBackupSearches()
-	w.startArrangements(b)
-	w.startListings()
 	if w.observeMoves(); w.oracle != nil {
 		w.recordLaunches(b, "MARATHON_APP_ID", func(a *attempt) {
 			w.forkIfHidden(a)
 			w.checkProvenVolumes(a)
 		})
-		w.startDueBackups()
 		w.checkSplits()
 		w.observeStandbys()
 		return

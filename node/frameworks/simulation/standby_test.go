@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,16 +11,11 @@ import (
 	"muster/node/frameworks/services/protection"
 )
 
-// copyState describes a volume that has had a complete pass.
+// copyState is what the model knows about a persistent volume that has had a complete pass.
 type copyState struct {
-	generation uint64 // of its source
 	reported   uint64 // the last write of the latest pass that a scheduler has stored
-	sequence   uint64 // of the last request of a move
 	expendable bool   // since its last pass, another copy has got its writes, or a user has given it up
 }
-
-// passTime is how long a pass takes, and then its report. Faults and requests can come in between.
-const passTime = 700 * time.Millisecond
 
 func (v *volume) isStandby() bool { return v.standby != nil && v.generation == 0 }
 
@@ -50,16 +44,8 @@ func (w *world) readable(r placement.Reservation) (*node, *volume) {
 	}
 }
 
-// observeStandbys starts the passes of new copies, as package mover does.
+// observeStandbys records which copies a user has given up by removing the field standby.
 func (w *world) observeStandbys() {
-	passes := w.scheduler().Passes()
-	slices.SortFunc(passes, func(a, b protection.Pass) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
-	for _, p := range passes {
-		if id := p.Copy.Instance; w.following[id] != w.term {
-			w.following[id] = w.term
-			w.schedulePass(id, 0)
-		}
-	}
 	for _, v := range w.copies {
 		if a := w.scheduler().App(placement.ServiceOf(v.instance)); a != nil && a.Standby == nil {
 			v.standby.expendable = true
@@ -67,115 +53,17 @@ func (w *world) observeStandbys() {
 	}
 }
 
-func (w *world) schedulePass(id string, delay time.Duration) {
-	w.inTerm(delay, func() {
-		w.services.enqueue(func(b *batch) {
-			if p, err := w.scheduler().PassOf(id); err == nil && p.Set != nil {
-				b.stored = append(b.stored, func() { w.runSetPass(p) })
-			} else if err == nil && p.Copy.Role == "" {
-				b.stored = append(b.stored, func() { w.runGroupPass(p) })
-			} else if err == nil {
-				b.stored = append(b.stored, func() { w.runPass(p) })
-			} else {
-				delete(w.following, id)
-			}
-		})
-	})
-}
-
-// runPass is never canceled, so the scheduler also gets reports that it no longer expects.
-func (w *world) runPass(p protection.Pass) {
-	r := protection.PassReport{Copy: p.Copy.Instance, Time: w.wallClock()}
-	var frozen *volume
-	if _, source := w.readable(p.Source); source != nil && !w.outdated(source, p.Source.Generation) {
-		frozen = new(*source)
+// recordPassReport records that the scheduler relies on the data of a pass, once the batch is stored.
+func (w *world) recordPassReport(b *batch, r protection.PassReport) {
+	if w.oracle == nil || r.Error != "" || r.Deferred {
+		return
 	}
-	sequence := w.nextSerial()
-	w.inTerm(passTime, func() {
-		n, target := w.readable(p.Copy)
-		switch {
-		case target != nil && target.standby != nil && target.standby.sequence > sequence:
-			r.Error = "a later request writes to this volume"
-		case target == nil || frozen == nil || n.full:
-			r.Error, r.NotCreated = "a volume is unavailable", n != nil && target == nil && p.Last.IsZero()
-			r.Missing = n != nil && target == nil && frozen != nil
-		case target.rejects(frozen):
-			r.Error, r.Diverged = "the copy is newer than its source", true
-		default:
-			r.Lineage = frozen.lineage
-			w.overwriteCopy(target, frozen)
-		}
-		w.inTerm(passTime, func() {
-			w.reportPass(r, target, cmp.Or(frozen, &volume{}).lastWrite())
-			w.services.enqueue(func(*batch) { w.schedulePass(r.Copy, p.Interval) })
-		})
-	})
-}
-
-// runSetPass updates the copies of all volumes with a common writer, or none.
-func (w *world) runSetPass(p protection.Pass) {
-	var reports []protection.PassReport
-	var commits []func()
-	for _, part := range p.Set {
-		r := protection.PassReport{Copy: part.Copy.Instance, Time: w.wallClock(), Lineage: "1"}
-		if part.Copy.Role == "" {
-			target, into := w.groupCopyAt(part.Copy)
-			switch _, source := w.groupCopyAt(part.Source); {
-			case source == nil || target == nil || source.generation > part.Source.Generation:
-			case into == nil:
-				r.Missing = true
-			case into.generation > 0:
-				r.Diverged = true
-			default:
-				commits = append(commits, func() {
-					into.content = source.content
-					into.integrity.finishPass()
-				})
-			}
-		} else {
-			n, target := w.readable(part.Copy)
-			switch _, source := w.readable(part.Source); {
-			case source == nil || n == nil || n.full || w.outdated(source, part.Source.Generation):
-			case target == nil:
-				r.Missing = true
-			case target.rejects(source):
-				r.Diverged = true
-			default:
-				r.Lineage, commits = source.lineage, append(commits, func() {
-					w.overwriteCopy(target, source)
-					target.standby.sequence = w.nextSerial()
-				})
-			}
-		}
-		reports = append(reports, r)
-	}
-	for n := range reports {
-		if len(commits) == len(reports) {
-			commits[n]()
-		} else {
-			reports[n].Error = "a volume is unavailable"
+	for _, v := range w.copies {
+		if v.instance == r.Copy && v.passed.Equal(r.Time) && v.standby.reported != v.lastWrite() && w.isListed(v) {
+			lastWrite := v.lastWrite()
+			b.stored = append(b.stored, func() { v.standby.reported = lastWrite })
 		}
 	}
-	w.services.enqueue(func(b *batch) {
-		for _, r := range reports {
-			w.scheduler().FinishPass(b.now, r)
-		}
-	})
-	w.schedulePass(p.Copy.Instance, p.Interval)
-}
-
-// rejects reports whether a node refuses to overwrite a standby copy from a source.
-func (v *volume) rejects(source *volume) bool {
-	return v.generation > 0 || v.standby != nil &&
-		(v.lineage != source.lineage || source.generation > 0 && source.generation < v.standby.generation)
-}
-
-func (w *world) reportPass(r protection.PassReport, target *volume, lastWrite uint64) {
-	w.services.enqueue(func(b *batch) {
-		if w.scheduler().FinishPass(b.now, r); r.Error == "" && w.isListed(target) {
-			b.stored = append(b.stored, func() { target.standby.reported = lastWrite })
-		}
-	})
 }
 
 // isListed reports whether the scheduler still wants a volume.
@@ -185,7 +73,12 @@ func (w *world) isListed(v *volume) bool {
 	})
 }
 
-func (w *world) overwriteCopy(target, source *volume) {
+// checkPass is called before a pass replaces the data of a standby copy. mountGroupVolumes checks the group volumes.
+func (w *world) checkPass(target *volume, from *capture) {
+	if target.role == "" {
+		return
+	}
+	source := &volume{instance: from.source.instance, content: from.content}
 	w.logf("pass from %s to %s with %v", source.instance, target.instance, source.content)
 	if !source.continues(target) {
 		w.fail("copy-overwritten", "%s loses write %d in a pass from %s", target.instance, target.lastWrite(), source.instance)
@@ -196,10 +89,7 @@ func (w *world) overwriteCopy(target, source *volume) {
 	for _, other := range w.copies {
 		other.standby.expendable = other.standby.expendable || source.continues(other)
 	}
-	target.content, target.lineage = source.content, source.lineage
-	target.integrity.finishPass()
-	target.standby.expendable = !w.isListed(target)
-	target.standby.generation = max(target.standby.generation, source.generation)
+	target.standby.expendable = w.oracle == nil || !w.isListed(target)
 }
 
 func (w *world) checkCopyErasure(v *volume, how string) {
@@ -290,31 +180,6 @@ func (w *world) changeCopy(st step) {
 			w.oracle.rewound[v.Service] = true
 		}
 		return err
-	})
-}
-
-// useCopy imitates package mover for a recovery or an attachment.
-func (w *world) useCopy(m protection.Move, target *volume) protection.MoveOutcome {
-	n, from := w.readable(m.From.Reservation())
-	switch {
-	case from == nil || n.uses(from):
-		return protection.Interrupted
-	case w.outdated(from, m.From.Reservation().Generation):
-		return protection.Outdated
-	case from.generation == 0 && from.standby == nil:
-		return protection.FailedPermanently
-	case from.generation > 0:
-		from.generation = m.From.Reservation().Generation
-	}
-	if m.InPlace() {
-		return protection.Copied
-	}
-	return w.fill(m, target, from)
-}
-
-func (n *node) uses(v *volume) bool {
-	return slices.ContainsFunc(n.processes, func(p *process) bool {
-		return p.alive() && slices.Contains(volumeIDs(p.mounts), v.id)
 	})
 }
 

@@ -22,17 +22,23 @@ func (s slot) String() string {
 // A volume is a directory on a node. The first process that uses the directory writes a mark, which identifies whose
 // data the directory holds.
 type volume struct {
-	id       string
+	id       string // "" for a group volume that has not been adopted
 	mark     slot   // zero while the directory is empty
 	markedBy uint64 // serial number of the attempt that wrote the mark
 	writes   int    // number of processes that have started on the volume, or of the oracle's writes
 
-	instance, role string
+	instance, role string // "" for a copy of a group volume
 	lineage        string
 	generation     uint64
 	content        []uint64   // acknowledged writes, including copied ones
 	standby        *copyState // nil before the first complete pass
 	integrity      integrity
+
+	followed         bool        // a pass of a standby copy has begun
+	passed           time.Time   // the Time of the last complete one
+	sourceGeneration uint64      // the highest that such a pass has copied
+	origin           *capture    // of the last complete pass of any kind
+	writer           *volumeCall // the latest request that has written to the volume
 }
 
 // A claim records that a scheduler has launched a task on a volume. The agent may not have created the volume yet.

@@ -14,6 +14,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage/transfer"
 	"muster/offers"
 	"muster/offers/acl"
 	"muster/offers/protocol"
@@ -58,25 +59,23 @@ type world struct {
 	nodes      []*node
 	hosts      map[string]*node // nodes by host name
 
-	moves      map[string]*moveModel // by ID
-	workerTerm uint64                // term in which the next step of the worker is scheduled; 0 if none is
+	moves       map[string]*moveModel // by ID
+	worker      *transfer.Worker
+	workerTasks *taskRunner
 
 	oracle      *oracle // replaces the model's checks of services; nil without the setting "data"
 	snapshots   []*registry.State
 	rewinds     rewinds
 	archives    []archive
-	backingUp   map[string]uint64              // the term of each instance's running backup
 	peers       map[string]string              // by agent ID
 	reported    map[string]placement.Histories // in this term, by peer
 	inventories []placement.Inventory
 
-	created   map[string]*volume // by persistence ID, including destroyed and lost volumes
-	copies    []*volume          // those that have had a pass
-	following map[string]uint64  // the term in which each standby copy gets passes
+	created map[string]*volume // by persistence ID, including destroyed and lost volumes
+	copies  []*volume          // those that have had a pass
 
 	groupVolumes placement.GroupVolumes
 	groupLines   map[string]*groupLine // by the path that tasks mount
-	arranging    map[string]uint64     // the term in which each request is running
 
 	checkedKeys map[string]bool   // see checkRecord
 	upgrading   bool              // the cluster can still be rolled back
@@ -129,6 +128,7 @@ func play(sc scenario, trace io.Writer) (found *violation) {
 		}
 	}()
 	w := newWorld(sc, trace)
+	defer func() { w.workerTasks.stop() }() // frees the coroutines after a violation too
 	for _, s := range sc.steps {
 		w.logf("> %v", s)
 		operations[s.op].do(w, s)
@@ -141,6 +141,7 @@ func play(sc scenario, trace io.Writer) (found *violation) {
 	}
 	w.advance(0)
 	w.finish()
+	w.stopWorker()
 	return nil
 }
 
@@ -148,9 +149,8 @@ func newWorld(sc scenario, trace io.Writer) *world {
 	w := &world{
 		scenario: sc, random: rand.New(rand.NewPCG(sc.seed, 1)), trace: trace,
 		now: epoch, registry: registry.NewState(), model: newModel(), hosts: map[string]*node{},
-		moves: map[string]*moveModel{}, backingUp: map[string]uint64{}, peers: map[string]string{},
-		created: map[string]*volume{}, following: map[string]uint64{},
-		groupLines: map[string]*groupLine{}, arranging: map[string]uint64{},
+		moves: map[string]*moveModel{}, peers: map[string]string{},
+		created: map[string]*volume{}, groupLines: map[string]*groupLine{},
 		inputs: newInputs(), upgrading: sc.has("upgrading"), checkedKeys: map[string]bool{}, roles: map[string]string{},
 		userRestores: map[string]bool{}, restoresOnLoss: map[string]bool{}, restoreAttempts: map[string]bool{},
 	}
@@ -209,7 +209,9 @@ func (w *world) settings() (cfg offers.Config) {
 
 // elect replaces the leader. All of the old leader's state is lost, except for the registry.
 func (w *world) elect() {
+	w.stopWorker()
 	w.term++
+	w.startWorker()
 	w.reported, w.inventories = map[string]placement.Histories{}, nil
 	w.logf("leader %d is elected", w.term)
 	cfg := w.settings()
