@@ -151,7 +151,7 @@ func (r *Request) violation(c definition.Constraint, value string) string {
 	switch c[1] {
 	case "UNIQUE":
 		if counts[value] > 0 {
-			return "an instance already runs there"
+			return r.explainExcess(c[0], value, counts[value], "an instance already runs there")
 		}
 	case "CLUSTER":
 		if want == "" && len(counts) > 0 && counts[value] == 0 {
@@ -162,14 +162,15 @@ func (r *Request) violation(c definition.Constraint, value string) string {
 		}
 	case "MAX_PER":
 		if limit, _ := strconv.Atoi(want); counts[value] >= limit {
+			reason := fmt.Sprintf("%d instances already run there", counts[value])
 			if counts[value] == 1 {
-				return "1 instance already runs there"
+				reason = "1 instance already runs there"
 			}
-			return fmt.Sprintf("%d instances already run there", counts[value])
+			return r.explainExcess(c[0], value, counts[value]-limit+1, reason)
 		}
 	case "GROUP_BY":
-		if counts[value] > r.smallestGroup(c[0], want) {
-			return "other nodes have fewer instances"
+		if excess := counts[value] - r.smallestGroup(c[0], want); excess > 0 {
+			return r.explainExcess(c[0], value, excess, "other nodes have fewer instances")
 		}
 	case "IS":
 		if !equalValues(value, want) {

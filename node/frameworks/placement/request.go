@@ -31,6 +31,7 @@ type Request struct {
 	perAgent     map[string]int            // number of instances by agent ID
 	perValue     map[string]map[string]int // number of instances by constraint field and value
 	smallest     map[string]int            // cached results of smallestGroup
+	spares       []spareVolume
 	patterns     patterns
 	csiVolumes   *[]*definition.CSIVolume // cached result of App.CSIVolumes
 	bestPossible rank                     // lower bound on the rank of any suitable offer

@@ -95,7 +95,7 @@ func (sv *Service) moveRequest(index int, agent string) *placement.Request {
 	r := &placement.Request{App: a, Images: sv.imageSupport(a), Nodes: sv.agents}
 	for _, i := range sv.Instances {
 		if i.Resident() && i.Index != index {
-			r.Add(i.Agent, sv.constraintValues(i))
+			sv.addResident(r, i)
 		}
 	}
 	for _, m := range sv.moves {

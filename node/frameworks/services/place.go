@@ -206,7 +206,7 @@ func (p placer) request(a *definition.App, maxRefusals int, forCutOff bool) *pla
 		}
 		switch {
 		case i.Resident(): // the instance's volumes stay on the agent, even while no task runs
-			r.Add(i.Agent, p.constraintValues(i))
+			p.addResident(r, i)
 		case forCutOff && !i.CutOff() && !i.Spare && i.Agent != "" && (i.Dormant || i.Config != config):
 			r.Add(i.Agent, p.constraintValues(i))
 		case i.Phase() != instance.Active:
@@ -219,6 +219,15 @@ func (p placer) request(a *definition.App, maxRefusals int, forCutOff bool) *pla
 	}
 	p.addOtherReplicas(r)
 	return r
+}
+
+// addResident adds an instance with persistent volumes to a request.
+func (sv *Service) addResident(r *placement.Request, i *Instance) {
+	if i.Spare && i.Dormant {
+		r.AddSpare(i.Agent, sv.constraintValues(i), CopyID(i.ID()))
+	} else {
+		r.Add(i.Agent, sv.constraintValues(i))
+	}
 }
 
 // constraintValues returns the value of each constraint field on an instance's agent. It prefers the values from the
