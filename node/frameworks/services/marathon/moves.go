@@ -253,7 +253,7 @@ func (a *API) startFromCopy(
 	}); err != nil {
 		return protection.Move{}, err
 	}
-	warn(w, warnings)
+	warn(w, append(describeOldTasks(probed, request.AllUnavailable), warnings...))
 	return m, nil
 }
 

@@ -166,12 +166,14 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	}
 	machines := a.currentMachines(r)
 	var plan restore.Attachment
+	var replaced []services.VolumeSet
 	err = a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
 		request.Authorize = a.authorizer(r, s)
 		plan, err = restore.PlanAttachment(request, s, machines)
 		if err != nil {
 			return err
 		}
+		replaced = replacedVolumes(s, plan.InPlace)
 		return plan.AttachInPlace(now, s, machines)
 	})
 	needsMove := errors.Is(err, services.ErrNeedsMove) && a.info.Volumes != nil
@@ -180,6 +182,9 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	}
 	warn(w, plan.Warnings)
 	if !needsMove {
+		if a.info.Volumes != nil {
+			warn(w, describeOldTasks(replaced, a.findUnavailable(r.Context(), replaced)))
+		}
 		return write(w, http.StatusOK, map[string]string{"instanceId": id})
 	}
 
