@@ -13,11 +13,14 @@ import (
 //	ack INSTANCE SESSION DATA     the session's writes up to DATA are durable
 //	restore INSTANCE - DATA       the instance may go back once, to a backup that holds at least DATA
 //	revert INSTANCE -             the instance may go back once, to a volume as one of its sessions left it
-//	settle INSTANCE -             no restore or revert is pending any longer
+//	overlap INSTANCE -            the current session may continue to write after the next one has started
+//	exclusive INSTANCE -          withdraws an overlap, which must not have happened
+//	settle INSTANCE -             no restore, revert or overlap is pending any longer
 type Oracle struct {
 	Violations []string
 	Starts     int
 	Acks       int
+	Overlaps   int // acknowledgments of sessions that were permitted to outlive the start of the next
 
 	instances map[string]*instance
 	acked     Data
@@ -29,6 +32,14 @@ type instance struct {
 	earlier []Data // the final value of current in each earlier session
 	backups []Data // pending restores
 	reverts int    // pending reverts
+	overlap overlap
+}
+
+// overlap is the permission of one session to outlive the start of the next. The zero value permits nothing.
+type overlap struct {
+	session  string
+	data     Data // the session's element of instance.earlier; nil while it is the latest
+	happened bool
 }
 
 // New returns the state of an empty journal.
@@ -75,23 +86,44 @@ func (o *Oracle) Apply(line string) error {
 	case "start":
 		o.start(name, session, data)
 	case "ack":
-		o.Acks++
-		o.acked.Merge(data)
-		if session == i.session {
-			i.current.Merge(data)
-		} else {
-			o.report("runs twice: %s wrote in session %s after session %s had started", name, session, i.session)
-		}
+		o.acknowledge(name, session, data)
 	case "restore":
 		i.backups = append(i.backups, data)
 	case "revert":
 		i.reverts++
+	case "overlap":
+		i.overlap = overlap{session: i.session}
+	case "exclusive":
+		if i.overlap.happened {
+			o.reportTwoWriters(name, i.overlap.session)
+		}
+		i.overlap = overlap{}
 	case "settle":
 		i.backups, i.reverts = nil, 0
+		i.overlap = overlap{}
 	default:
 		return fmt.Errorf("journal line %.80q: unknown kind", line)
 	}
 	return nil
+}
+
+func (o *Oracle) acknowledge(name, session string, data Data) {
+	o.Acks++
+	o.acked.Merge(data)
+	switch i := o.instance(name); {
+	case session == i.session:
+		i.current.Merge(data)
+	case session == i.overlap.session:
+		o.Overlaps++
+		i.overlap.happened = true
+		i.overlap.data.Merge(data) // a revert to its volume must find these writes
+	default:
+		o.reportTwoWriters(name, session)
+	}
+}
+
+func (o *Oracle) reportTwoWriters(name, session string) {
+	o.report("runs twice: %s wrote in session %s after session %s had started", name, session, o.instance(name).session)
 }
 
 func (o *Oracle) start(name, session string, found Data) {
@@ -113,6 +145,9 @@ func (o *Oracle) start(name, session string, found Data) {
 		i.backups = slices.Delete(i.backups, backup, backup+1)
 	default:
 		o.Require(name+" at the start of session "+session, found, i.current)
+	}
+	if i.session == i.overlap.session {
+		i.overlap.data = i.current
 	}
 	i.session, i.current, i.earlier = session, durable, append(i.earlier, i.current)
 }

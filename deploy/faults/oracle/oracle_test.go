@@ -25,6 +25,16 @@ func TestOracleFindsViolations(t *testing.T) {
 
 		"restore db - a=3; start db c a=5 b=2; start db d a=3":           "",
 		"restore db - a=3; start db c a=3; ack db c c=1; start db d a=3": "data loss",
+
+		"overlap db -; start db c a=5 b=2; ack db b b=3":                 "",
+		"overlap db -; start db c a=5 b=2; ack db a a=6":                 "runs twice",
+		"overlap db -; start db c a=5 b=2; exclusive db -":               "",
+		"overlap db -; start db c a=5 b=2; ack db b b=3; exclusive db -": "runs twice",
+		"overlap db -; start db c a=5 b=2; exclusive db -; ack db b b=3": "runs twice",
+		"overlap db -; start db c a=5 b=2; settle db -; ack db b b=3":    "runs twice",
+
+		"overlap db -; start db c a=5 b=2; ack db c c=1; ack db b b=3; revert db -; start db d a=5 b=3": "",
+		"overlap db -; start db c a=5 b=2; ack db c c=1; ack db b b=3; revert db -; start db d a=5 b=2": "data loss",
 	} {
 		o := New()
 		for line := range strings.SplitSeq(twoSessions+journal, ";") {

@@ -21,6 +21,7 @@ var actions = map[string]action{
 	"scale": (*trial).scale, "drain": (*trial).drain, "compose": (*trial).editCompose, "shared": (*trial).moveShared,
 	"gone": (*trial).loseMachine, "snapshot": (*trial).restoreAnySnapshot,
 	"snapshot-move": (*trial).restoreSnapshotOfMove, "recover": (*trial).recoverFromCopy, "attach": (*trial).attachCopies,
+	"attach-cut-off": (*trial).attachWhileCutOff,
 }
 
 // confirm deletes the volumes that an instance's last move has retained, so that it can move again.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,19 +49,24 @@ func (t *trial) prepareStandby(ctx context.Context, i instance) (item, error) {
 	return standby, err
 }
 
-// recoverFromCopy cuts the power of an instance's machine, continues from the standby copy, and starts the machine again.
-func (t *trial) recoverFromCopy(ctx context.Context) error {
-	i, m := pick(t, instances), t.machines[t.subject]
+// moveTo makes an instance run on a machine.
+func (t *trial) moveTo(ctx context.Context, i instance, m *machine) error {
 	if err := t.confirm(ctx, i); err != nil {
 		return err
 	}
-	if err := retry(ctx, func() error {
+	return retry(ctx, func() error {
 		t.try(ctx, "service move %s --to %s", i.args(), m.Name) // fails if it is already there
 		if host, err := t.hostOf(ctx, i); host != m.Name {
 			return errors.Join(fmt.Errorf("%s has not moved to %s", i, m.Name), err)
 		}
 		return nil
-	}); err != nil {
+	})
+}
+
+// recoverFromCopy cuts the power of an instance's machine, continues from the standby copy, and starts the machine again.
+func (t *trial) recoverFromCopy(ctx context.Context) error {
+	i, m := pick(t, instances), t.machines[t.subject]
+	if err := t.moveTo(ctx, i, m); err != nil {
 		return err
 	}
 	if _, err := t.prepareStandby(ctx, i); err != nil {
@@ -88,46 +92,4 @@ func (t *trial) recoverFromCopy(ctx context.Context) error {
 
 	// If the next fault cut the machine off before it has heard of the recovery, it would restart the instance.
 	return t.awaitAgent(ctx, m)
-}
-
-// attachCopies gives a running instance its standby copy, and then the volume that this has retained.
-func (t *trial) attachCopies(ctx context.Context) error {
-	i := pick(t, instances)
-	attach := func(id string) error {
-		if err := t.awaitReachable(ctx, i); err != nil {
-			return err
-		}
-		_, index, _ := strings.Cut(string(i), "-")
-		return errors.Join(t.insist(ctx, "volume recover %s --index %s", id, index), t.awaitMove(ctx, i))
-	}
-	standby, err := t.prepareStandby(ctx, i)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(attach(standby.InstanceID), t.saveSnapshot(ctx), testbed.Pause(ctx, t.upTo(4*time.Second))); err != nil {
-		return err
-	}
-	moves, err := t.list(ctx, "moves")
-	for _, m := range slices.Backward(moves) {
-		if m.instance() == i && m.RetainedInstanceID != "" {
-			t.journal.record("revert", i, nil)
-			return attach(m.RetainedInstanceID)
-		}
-	}
-	return errors.Join(fmt.Errorf("no volume of %s was retained: %+v", i, moves), err)
-}
-
-// awaitReachable waits for the end of a fault that cuts off an instance's machine. An attachment during that fault would
-// be a recovery, which leaves the old task running until its node returns.
-func (t *trial) awaitReachable(ctx context.Context, i instance) error {
-	var host string
-	err := retry(ctx, func() (err error) {
-		host, err = t.hostOf(ctx, i)
-		return err
-	})
-	if err != nil || t.cutOff == nil || t.cutOff.Name != host {
-		return err
-	}
-	<-t.faultOver
-	return t.awaitAgent(ctx, t.cutOff)
 }

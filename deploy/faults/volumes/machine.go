@@ -50,6 +50,11 @@ func (m *machine) run(ctx context.Context, program string, args ...string) (stri
 	return string(out), err
 }
 
+// runCombined is like run, but also returns the standard error, which has the warnings.
+func (m *machine) runCombined(ctx context.Context, program string, args ...string) (string, error) {
+	return m.run(ctx, "/bin/sh", append([]string{"-c", `exec "$@" 2>&1`, "sh", program}, args...)...)
+}
+
 func (m *machine) plugIn() error {
 	if m.router != nil {
 		return m.ConnectToBridge("eth0", "192.168.1.10/24", "192.168.1.1", m.router, "lan")

@@ -37,9 +37,6 @@ type round struct {
 	random  *rand.Rand
 	console *machine // runs the commands; the fault spares it
 	subject int      // slot of another machine that the fault spares
-	// cutOff is the machine whose tasks the fault may leave running out of the leader's reach, or nil.
-	cutOff    *machine
-	faultOver chan struct{} // closed after the repair
 	// forfeits is true if data that is not in use may disappear: a disk is lost or full.
 	forfeits bool
 }
@@ -81,6 +78,7 @@ func runTrial(ctx context.Context, o options, dir string, duration time.Duration
 		}
 	}
 	result := t.journal.read()
+	t.counts["writes-of-old-tasks"] = result.Overlaps
 	fmt.Printf("seed %d: %d acknowledged writes, %d starts, %v\n", t.seed, result.Acks, result.Starts, t.counts)
 	for _, violation := range result.Violations {
 		fmt.Println("BROKEN", violation)
@@ -128,9 +126,6 @@ func (t *trial) playRound(ctx context.Context, name string, act action) error {
 	t.subject, t.console = slots[0], t.machines[slots[1]]
 	kind, victim := pick(t, t.faults), t.machines[slots[2]]
 	t.forfeits = kind == "full"
-	if kind != "none" && kind != "power" {
-		t.cutOff = victim
-	}
 	t.counts[name]++
 	t.counts["fault-"+kind]++
 	logf("== %s, with the fault %s on %s", name, kind, victim.Name)
@@ -138,12 +133,10 @@ func (t *trial) playRound(ctx context.Context, name string, act action) error {
 	// The fault begins after a delay or directly after the action, when a missing fsync matters most.
 	delay, actionDone := context.WithTimeout(ctx, t.upTo(4*time.Second))
 	length, repaired := t.upTo(12*time.Second), make(chan error, 1)
-	t.faultOver = make(chan struct{})
-	go func(over chan struct{}) {
-		defer close(over)
+	go func() {
 		<-delay.Done()
 		repaired <- inject(ctx, kind, victim, length)
-	}(t.faultOver)
+	}()
 	err := act(t, ctx)
 	actionDone()
 	if err := errors.Join(err, <-repaired); err != nil {
