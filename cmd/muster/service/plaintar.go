@@ -27,12 +27,11 @@ func (a *archiveFile) convertPlainTar() error {
 	}
 	defer a.File.Close()
 	a.File, a.temporary = converted, os.Remove(converted.Name()) != nil // Windows cannot remove an open file
-	if err := archive.ConvertTar(converted, a.buffered); err != nil {
+	a.size, err = archive.ConvertTar(converted, a.buffered)
+	if err != nil {
 		return fmt.Errorf("failed to convert the tar file: %w", err)
 	}
-	if a.size, err = a.File.Seek(0, io.SeekCurrent); err == nil {
-		_, err = a.Seek(0, io.SeekStart)
-	}
+	_, err = a.Seek(0, io.SeekStart) // switches the buffer to the new file
 	return err
 }
 

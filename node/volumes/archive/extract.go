@@ -18,8 +18,6 @@ import (
 	"muster/node/volumes/tree"
 )
 
-const holeSize = 4 << 10 // blocks of zeros of this size become holes
-
 // Extract extracts a backup into empty trees, and verifies its checksum. After an error, the trees hold partial data.
 //
 // It extracts the part that Select chooses for the trees, and returns that manifest. The checksum covers all parts.

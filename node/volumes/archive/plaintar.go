@@ -3,6 +3,7 @@ package archive
 import (
 	"archive/tar"
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"math"
 	"path"
 	"strings"
+
+	"github.com/klauspost/compress/zstd"
 
 	"muster/isolate/lib/magic"
 )
@@ -24,8 +27,42 @@ func IsPlainTar(head []byte) bool {
 	return format == magic.Tar || format == magic.Gzip
 }
 
-// ConvertTar writes a backup of one volume with the files of a tar or tar.gz file.
-func ConvertTar(out io.Writer, in io.Reader) error {
+// manifestFrameSize is the padded size of the zstd frame with a converted file's manifest.
+const manifestFrameSize = 1 << 10
+
+// ConvertTar writes a backup of one volume with the files of a tar or tar.gz file, and returns its length.
+//
+// The manifest states the size of the files, so that a node can reject them before it extracts any. That size is known
+// only at the end, so the manifest has a frame of its own, which is written last.
+func ConvertTar(out io.WriterAt, in io.Reader) (length int64, err error) {
+	var usage usageCounter
+	body := io.NewOffsetWriter(out, manifestFrameSize)
+	if err := writeFrame(body, func(w *tar.Writer) error {
+		return addEntries(w, func(add AddFunc) error { return readPlainTar(in, add, &usage) })
+	}); err != nil {
+		return 0, err
+	}
+
+	var head bytes.Buffer
+	if err := writeFrame(&head, func(w *tar.Writer) error {
+		if err := writeManifest(w, singleVolumeManifest(usage.total)); err != nil {
+			return err
+		}
+		return w.Flush()
+	}, zstd.WithEncoderPadding(manifestFrameSize)); err != nil {
+		return 0, err
+	}
+	if head.Len() != manifestFrameSize {
+		return 0, fmt.Errorf("the manifest has %d bytes instead of %d", head.Len(), manifestFrameSize)
+	}
+	if _, err := out.WriteAt(head.Bytes(), 0); err != nil {
+		return 0, err
+	}
+	bodyLength, err := body.Seek(0, io.SeekCurrent)
+	return manifestFrameSize + bodyLength, err
+}
+
+func readPlainTar(in io.Reader, add AddFunc, usage *usageCounter) error {
 	buffered := bufio.NewReader(in)
 	plain := &io.LimitedReader{R: buffered, N: math.MaxInt64} // counts the bytes
 	head, err := buffered.Peek(magic.HeadSize)
@@ -35,25 +72,54 @@ func ConvertTar(out io.Writer, in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return WriteEntries(out, 0, func(add AddFunc) error {
-		entries, c := tar.NewReader(plain), tarConverter{add, map[string]bool{}}
-		for {
-			before := plain.N
-			h, err := entries.Next()
-			switch {
-			case err == io.EOF && before-plain.N < endMarkerSize: // package tar accepts a missing end marker
-				return io.ErrUnexpectedEOF
-			case err == io.EOF:
-				_, err = io.Copy(io.Discard, plain) // verifies gzip's checksum
-				return err
-			case err != nil:
-				return err
-			}
-			if err := c.convert(h, entries); err != nil {
-				return fmt.Errorf("%.200q: %w", h.Name, err)
-			}
+
+	entries, c := tar.NewReader(plain), tarConverter{add, map[string]bool{}}
+	for {
+		before := plain.N
+		h, err := entries.Next()
+		switch {
+		case err == io.EOF && before-plain.N < endMarkerSize: // package tar accepts a missing end marker
+			return io.ErrUnexpectedEOF
+		case err == io.EOF:
+			_, err = io.Copy(io.Discard, plain) // verifies gzip's checksum
+			return err
+		case err != nil:
+			return err
 		}
-	})
+		if err := c.convert(h, io.TeeReader(entries, usage)); err != nil {
+			return fmt.Errorf("%.200q: %w", h.Name, err)
+		}
+		usage.finishBlock()
+	}
+}
+
+const holeSize = 4 << 10 // blocks of zeros of this size become holes
+
+// usageCounter counts the bytes that Extract would write. Call finishBlock at the end of each file.
+type usageCounter struct {
+	total   int64
+	length  int  // of the current block
+	hasData bool // the current block has a byte that is not zero
+}
+
+func (u *usageCounter) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		part := rest[:min(len(rest), holeSize-u.length)]
+		rest = rest[len(part):]
+		u.length += len(part)
+		u.hasData = u.hasData || bytes.Count(part, []byte{0}) < len(part)
+		if u.length == holeSize {
+			u.finishBlock()
+		}
+	}
+	return len(p), nil
+}
+
+func (u *usageCounter) finishBlock() {
+	if u.hasData {
+		u.total += int64(u.length)
+	}
+	*u = usageCounter{total: u.total}
 }
 
 type tarConverter struct {

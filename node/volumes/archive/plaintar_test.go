@@ -25,6 +25,20 @@ func plainTarOf(t *testing.T, name string) (plain, compressed []byte) {
 	return p.Bytes(), c.Bytes()
 }
 
+// convert returns the backup that ConvertTar writes.
+func convert(t *testing.T, in []byte) ([]byte, error) {
+	out, err := os.Create(filepath.Join(t.TempDir(), "backup"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	length, err := ConvertTar(out, bytes.NewReader(in))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.NewSectionReader(out, 0, length))
+}
+
 func oneEmptyTree(t *testing.T) []Tree {
 	root, err := os.Open(t.TempDir())
 	if err != nil {
@@ -37,15 +51,43 @@ func oneEmptyTree(t *testing.T) []Tree {
 func TestPlainTarWithoutDirectoriesIsRestored(t *testing.T) {
 	plain, compressed := plainTarOf(t, "./a/b/file")
 	for _, in := range [][]byte{plain, compressed} {
-		var backup bytes.Buffer
-		if err := ConvertTar(&backup, bytes.NewReader(in)); err != nil || !IsPlainTar(in) || IsPlainTar(backup.Bytes()) {
+		backup, err := convert(t, in)
+		if err != nil || !IsPlainTar(in) || IsPlainTar(backup) {
 			t.Fatalf("not recognized or converted: %v", err)
 		}
 		trees := oneEmptyTree(t)
-		_, err := Extract(t.Context(), &backup, trees, &Progress{})
+		_, err = Extract(t.Context(), bytes.NewReader(backup), trees, &Progress{})
 		if got, readErr := os.ReadFile(filepath.Join(trees[0].Root.Name(), "a/b/file")); err != nil || string(got) != "data" {
 			t.Errorf("got %q, %v, %v", got, err, readErr)
 		}
+	}
+}
+
+func TestConvertedTarStatesTheBytesThatItsExtractionWrites(t *testing.T) {
+	var plain bytes.Buffer
+	w := tar.NewWriter(&plain)
+	for name, content := range map[string][]byte{
+		"small": []byte("data"), "zeros": make([]byte, 4<<20), "gap": append(make([]byte, 3*holeSize+10), 'x'),
+	} {
+		h := &tar.Header{Name: name, Mode: 0o600, Size: int64(len(content)), Uid: os.Getuid(), Gid: os.Getgid()}
+		headerErr := w.WriteHeader(h)
+		if _, err := w.Write(content); errors.Join(headerErr, err) != nil {
+			t.Fatal(headerErr, err)
+		}
+	}
+	closeErr := w.Close()
+	backup, err := convert(t, plain.Bytes())
+	if err := errors.Join(closeErr, err); err != nil {
+		t.Fatal(err)
+	}
+
+	var progress Progress
+	m, err := Extract(t.Context(), bytes.NewReader(backup), oneEmptyTree(t), &progress)
+	if want := int64(4 + 11); err != nil || m.Volumes[0].Bytes != want || progress.Done.Load() != want {
+		t.Errorf("stated %+v and wrote %d bytes (%v), want %d", m.Volumes, progress.Done.Load(), err, want)
+	}
+	if _, err := Verify(bytes.NewReader(backup[:manifestFrameSize])); err == nil {
+		t.Error("a backup that ends after its manifest passes verification")
 	}
 }
 
@@ -57,7 +99,7 @@ func TestInvalidPlainTarIsRejected(t *testing.T) {
 		cases[name], _ = plainTarOf(t, name)
 	}
 	for name, in := range cases {
-		if ConvertTar(io.Discard, bytes.NewReader(in)) == nil {
+		if _, err := convert(t, in); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}

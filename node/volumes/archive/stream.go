@@ -19,23 +19,43 @@ type AddFunc func(h *tar.Header, content io.Reader) error
 // WriteEntries writes a backup of one volume on any operating system. size is the expected disk usage in bytes, or 0.
 // If entries fails, the archive lacks its checksum and cannot be restored.
 func WriteEntries(out io.Writer, size int64, entries func(AddFunc) error) error {
-	const directory = "volume"
-	compressed, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	return writeFrame(out, func(w *tar.Writer) error {
+		if err := writeManifest(w, singleVolumeManifest(size)); err != nil {
+			return err
+		}
+		return addEntries(w, entries)
+	})
+}
+
+// singleDirectory is the directory in an archive from WriteEntries.
+const singleDirectory = "volume"
+
+func singleVolumeManifest(size int64) Manifest {
+	lineage := fmt.Sprintf("1%015x", rand.Uint64()>>4) // as in package history, which needs Linux
+	v := Volume{Path: singleDirectory, Directory: singleDirectory, Bytes: size, Lineage: lineage}
+	return Manifest{Format: 1, Time: time.Now(), Volumes: []Volume{v}}
+}
+
+// writeFrame writes a part of a tar archive as one zstd frame. If write fails, the frame lacks its checksum.
+func writeFrame(out io.Writer, write func(*tar.Writer) error, options ...zstd.EOption) error {
+	options = append(options, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	compressed, err := zstd.NewWriter(out, options...)
 	if err != nil {
 		return err
 	}
-	w := tar.NewWriter(compressed)
-	lineage := fmt.Sprintf("1%015x", rand.Uint64()>>4) // as in package history, which needs Linux
-	v := Volume{Path: directory, Directory: directory, Bytes: size, Lineage: lineage}
-	m := Manifest{Format: 1, Time: time.Now(), Volumes: []Volume{v}}
-	if err := writeManifest(w, m); err != nil {
+	if err := write(tar.NewWriter(compressed)); err != nil {
 		return err
 	}
-	err = entries(func(original *tar.Header, content io.Reader) error {
+	return compressed.Close()
+}
+
+// addEntries writes all entries, and the end of the archive.
+func addEntries(w *tar.Writer, entries func(AddFunc) error) error {
+	err := entries(func(original *tar.Header, content io.Reader) error {
 		h := *original
-		h.Format, h.Name = tar.FormatPAX, path.Join(directory, h.Name)
+		h.Format, h.Name = tar.FormatPAX, path.Join(singleDirectory, h.Name)
 		if h.Typeflag == tar.TypeLink {
-			h.Linkname = path.Join(directory, h.Linkname)
+			h.Linkname = path.Join(singleDirectory, h.Linkname)
 		}
 		if err := w.WriteHeader(&h); err != nil || h.Typeflag != tar.TypeReg {
 			return err
@@ -46,10 +66,7 @@ func WriteEntries(out io.Writer, size int64, entries func(AddFunc) error) error 
 	if err != nil {
 		return err
 	}
-	if err := w.Close(); err != nil {
-		return err
-	}
-	return compressed.Close()
+	return w.Close()
 }
 
 func writeManifest(w *tar.Writer, m Manifest) error {
