@@ -16,6 +16,7 @@ import (
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
+	"muster/offers/extension/generation"
 )
 
 func (c *call) trees(roots []*os.File) (list []archive.Tree) {
@@ -76,6 +77,30 @@ func (c *call) checkNotRelocated() error {
 			return permanent(fmt.Errorf("the data of %s has moved to the group volumes %.200q: back them up with "+
 				"`muster volume backup NAME PLACE --group %s`", c.Service, targets, path.Dir(c.Service)))
 		}
+	}
+	return nil
+}
+
+// checkHasData rejects the backup of a copy that was never filled, or only by a part of a restore. An instance's own
+// volumes may be blank. The leader expects a generation of those, and installs those of a group volume.
+func (c *call) checkHasData() error {
+	allBlank := true
+	for _, v := range c.volumes {
+		if err := volume.CheckComplete(v.Dir, v.History.Generation); errors.Is(err, volume.ErrExtracting) {
+			return permanent(err)
+		}
+		blank, err := volume.IsBlank(v.Dir, v.History.Generation)
+		if err != nil {
+			return err
+		}
+		allBlank = allBlank && blank
+	}
+
+	first := c.volumes[0]
+	isShelved := first.IsGroupCopy() && first.CopyID == ""
+	isOrphan := first.BuiltIn() && c.Generation == generation.Unspecified
+	if allBlank && (isShelved || isOrphan) {
+		return permanent(volume.ErrBlank)
 	}
 	return nil
 }

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
-	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"muster/isolate/volume/lineage"
 	"muster/node/agent/volume"
@@ -30,6 +32,18 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 		return result, err
 	}
 	defer end()
+	unlock, err := s.lockCopy(ctx, c) // a deletion or a launch cancels the restore, and waits for it
+	if err != nil {
+		return result, err
+	}
+	defer unlock()
+	c.report(func() wire.Progress { return wire.Progress{} })
+
+	for _, root := range c.roots {
+		if err := volume.BeginExtraction(root); err != nil {
+			return result, err
+		}
+	}
 	var lineage string
 	result, err = s.fill(ctx, c, func(lineages []string) error {
 		for n, v := range c.Volumes {
@@ -38,8 +52,29 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 		lineage = backups.CombineLineages(lineages)
 		return s.inheritLineages(c, lineages)
 	})
+	if err != nil {
+		return result, err
+	}
+	for _, root := range c.roots {
+		if err := volume.FinishExtraction(root); err != nil {
+			return result, err
+		}
+	}
 	result.Lineage = lineage
-	return result, err
+	return result, nil
+}
+
+// eraseExtraction empties a volume whose restore was cut short by a crash, so that its files do not fill the trash.
+func eraseExtraction(v volume.Volume) error {
+	if !errors.Is(volume.CheckComplete(v.DataDir(), v.History.Generation), volume.ErrExtracting) {
+		return nil
+	}
+	root, err := openDirectory(v.DataDir())
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return tree.Writer{Root: root}.Clear()
 }
 
 // fill extracts and syncs a call's archive into directories that no task has used. It passes their lineages to inherit.
@@ -62,8 +97,10 @@ func (s *Server) fill(ctx context.Context, c *call, inherit func([]string) error
 		return result, err
 	}
 	m, err := s.extract(ctx, c, source)
-	if errors.Is(err, errReserveReached) {
-		err = errors.Join(err, c.clear())
+	if err != nil { // another attempt starts over, so nothing can use the partial data
+		if err := c.clear(); err != nil {
+			s.cfg.Log.Warn("failed to erase an unfinished restore", "service", c.Service, "err", err)
+		}
 	}
 	switch {
 	case source.err != nil || ctx.Err() != nil:
@@ -114,8 +151,11 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 	}
 	var claims []claim
 	for n, v := range c.volumes {
+		size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), volume.MaxGroupSize)
+		if err := s.checkFits(v, c.Volumes[n].Path, size); err != nil {
+			return m, err
+		}
 		if !v.WholeDisk { // no other task uses a whole disk
-			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), volume.MaxGroupSize)
 			claims = append(claims, claim{dir: v.Disk, least: size, most: size})
 		}
 	}
@@ -135,20 +175,44 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 	if errors.Is(err, errReserveReached) {
 		err = errReserveReached // the archive is not damaged
 	}
-	if errors.Is(err, syscall.EDQUOT) {
+	if errors.Is(err, unix.EDQUOT) {
 		err = fmt.Errorf("%w: this node enforces the volume's size, so increase it", err)
 	}
 	return m, err
 }
 
+// checkFits rejects a backup whose stated size exceeds what its volume can hold, however much space the node frees.
+func (s *Server) checkFits(v volume.Volume, path string, size int64) error {
+	if s.cfg.EnforcesSize && size > sizeTolerance*v.Size {
+		return fmt.Errorf("the backup of volume %s has %d MiB, but this node enforces a size of %d MiB: "+
+			"increase the volume's size", path, size>>20, v.Size>>20)
+	}
+	if !v.WholeDisk {
+		return nil
+	}
+
+	var st unix.Statfs_t
+	if err := unix.Statfs(v.Dir, &st); err != nil {
+		return &os.PathError{Op: "statfs", Path: v.Dir, Err: err}
+	}
+	if capacity := int64(st.Blocks) * int64(st.Bsize); size > capacity {
+		return fmt.Errorf("the backup of volume %s has %d MiB, but the volume's disk has only %d MiB: use a larger disk",
+			path, size>>20, capacity>>20)
+	}
+	return nil
+}
+
+// sizeTolerance is the factor by which a restore may exceed a volume's size. See restoreLimit.
+const sizeTolerance = 2
+
 // restoreLimit returns how many bytes an archive may write to a volume. It allows whatever a task could have written.
 // Even an enforced size is exceeded between two measurements, and by the cost that Extract charges for each entry.
 func (s *Server) restoreLimit(v volume.Volume) (int64, error) {
 	if s.cfg.EnforcesSize {
-		return 2 * v.Size, nil
+		return sizeTolerance * v.Size, nil
 	}
 	spare, err := s.spareBytes(v.Disk)
-	return max(2*v.Size, spare+s.cfg.Agent.CachedBytes(v.Disk)), err
+	return max(sizeTolerance*v.Size, spare+s.cfg.Agent.CachedBytes(v.Disk)), err
 }
 
 // lineagesIn returns the lineages that a call's volumes inherit from a backup.

@@ -380,6 +380,8 @@ func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err er
 		return nil, permanent(volume.ErrIncomplete)
 	case isCopy:
 		return s.holdCopy(ctx, c)
+	case c.Operation == wire.Backup:
+		return func() {}, c.checkHasData()
 	case c.Operation == wire.Publish && !c.ForFill:
 		return s.standby.lock(ctx, lockRequest{keys: c.keys(), preempt: true, cancel: c.cancel})
 	}
@@ -397,6 +399,11 @@ func (s *Server) DetachCopy(v volume.Volume, destroy bool) (release func()) {
 	}
 	if err != nil {
 		s.cfg.Log.Warn("failed to apply the journal of a standby copy", "volume_id", v.ID(), "err", err)
+	}
+	if destroy {
+		if err := eraseExtraction(v); err != nil {
+			s.cfg.Log.Warn("failed to erase an unfinished restore, which goes to the trash", "volume_id", v.ID(), "err", err)
+		}
 	}
 	if err := s.removeFileList(v); err != nil {
 		s.cfg.Log.Warn("failed to delete the file list of a standby copy", "volume_id", v.ID(), "err", err)

@@ -37,6 +37,7 @@ func export(c *cobra.Command, args []string) error {
 		return err
 	}
 	var trees []archive.Tree
+	allBlank := true
 	for _, v := range volumes {
 		h, err := lineage.Read(v.Dir)
 		if err != nil && (v.WholeDisk || !errors.Is(err, lineage.ErrNoRecord)) {
@@ -45,6 +46,11 @@ func export(c *cobra.Command, args []string) error {
 		if err := volume.CheckComplete(v.DataDir(), h.Generation); err != nil {
 			return fmt.Errorf("%s: %w", v.Dir, err)
 		}
+		blank, err := volume.IsBlank(v.DataDir(), h.Generation)
+		if err != nil {
+			return err
+		}
+		allBlank = allBlank && blank && h.ID != "" // a directory without a history is no volume
 		root, err := os.Open(v.DataDir())
 		if err != nil {
 			return err
@@ -52,6 +58,10 @@ func export(c *cobra.Command, args []string) error {
 		defer root.Close()
 		trees = append(trees, archive.Tree{Path: v.Target, Root: root, Lineage: h.Lineage})
 	}
+	if allBlank {
+		return fmt.Errorf("%s: %w", args[0], volume.ErrBlank)
+	}
+
 	write := func(out io.Writer) error {
 		err := archive.WriteIfUnchanged(c.Context(), out, archive.Manifest{Service: service, Time: time.Now()}, trees)
 		if errors.Is(err, archive.ErrChanged) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"muster/isolate/volume/lineage"
 	"muster/node/agent/volume"
 )
 
@@ -32,5 +33,18 @@ func TestExportRejectsAnIncompleteStandbyCopy(t *testing.T) {
 		if _, err := os.Stat(file); (err == nil) != (want == nil) {
 			t.Errorf("%+v: Stat() = %v, want an archive only of a complete copy", state, err)
 		}
+	}
+}
+
+func TestExportRejectsACopyWithoutAPass(t *testing.T) {
+	dir := t.TempDir()
+	if err := lineage.Write(dir, lineage.New("copy")); err != nil {
+		t.Fatal(err)
+	}
+	c := exportCommand()
+	c.SetContext(t.Context())
+	c.SetOut(io.Discard)
+	if err := export(c, []string{nodeScheme + dir, "-"}); !errors.Is(err, volume.ErrBlank) {
+		t.Errorf("got the error %v", err)
 	}
 }

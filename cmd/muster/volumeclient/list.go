@@ -112,6 +112,9 @@ func (all inventory) print(out *output.Printer) {
 		if v.trashed() {
 			v.State = fmt.Sprintf("trashed as %s, %s left", v.Entry, output.Duration(time.Duration(v.Remaining)*time.Second))
 		}
+		if v.Incomplete {
+			v.State = "incomplete, " + v.State
+		}
 		if name := PlainName(v.Owner); name != v.Owner { // a copy of a group volume
 			v.ID, v.Kind, v.Owner = v.name(), "copy", name
 		}

@@ -51,3 +51,14 @@ func TestPlaceholderIsOmittedOnlyIfItsVolumeIsElsewhere(t *testing.T) {
 		t.Errorf("got %v, want the volumes on b and c", all.Volumes)
 	}
 }
+
+func TestListMarksIncompleteCopyInTheTrash(t *testing.T) {
+	var v Stored
+	v.Entry, v.Incomplete = "e", true
+	all, c, out := inventory{Volumes: []Stored{v}}, &cobra.Command{}, &strings.Builder{}
+	c.SetOut(out)
+	output.AddFlag(c)
+	if err := output.Show(c, all, all.print); err != nil || !strings.Contains(out.String(), "incomplete, trashed as e") {
+		t.Errorf("got %q, %v", out, err)
+	}
+}

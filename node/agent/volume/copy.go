@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -70,7 +71,7 @@ func WriteCopy(dir *os.File, c Copy) error {
 
 // clearCopy removes the state that an earlier volume has left on a MOUNT disk.
 func clearCopy(dir string) error {
-	for _, name := range copyAttributes {
+	for _, name := range slices.Concat(copyAttributes, extractingAttributes) {
 		if _, err := unix.Getxattr(dir, name, nil); err != nil {
 			continue
 		}
@@ -82,10 +83,13 @@ func clearCopy(dir string) error {
 }
 
 // CheckComplete returns ErrIncomplete if the data directory of a volume with the given generation holds only a part of
-// a pass.
+// a pass or of a restore. It accepts a blank volume: see IsBlank.
 func CheckComplete(dir string, generation uint64) error {
 	if generation > 0 {
 		return nil
+	}
+	if isExtracting(dir) {
+		return ErrExtracting
 	}
 	c, err := ReadCopy(dir)
 	if err == nil && c.First.ID != "" && !c.Complete() {

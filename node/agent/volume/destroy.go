@@ -117,11 +117,18 @@ func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err e
 	return e, err
 }
 
+func checkUndeletable(e trash.Entry) error {
+	if e.Incomplete {
+		return fmt.Errorf("%w, so it cannot be undeleted: its files are in %s", ErrIncomplete, e.Data())
+	}
+	return nil
+}
+
 // Undelete moves a destroyed volume back from the trash. It then calls commit, which must add the volume to the agent's
 // resources durably.
 func (s *Store) Undelete(v Volume, from trash.Entry, commit func() error) error {
-	if from.Incomplete {
-		return fmt.Errorf("%w, so it cannot be undeleted: its files are in %s", ErrIncomplete, from.Data())
+	if err := checkUndeletable(from); err != nil {
+		return err
 	}
 	if err := s.checkDisk(v.Disk); err != nil {
 		return s.withAdvice(err, v.Disk)

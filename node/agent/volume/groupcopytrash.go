@@ -33,7 +33,9 @@ func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
 	}
 	c, _ := parseGroupCopy(id) // lookupGroupCopy has checked it
 	item := trash.Item{Location: DiscardedLocation(id), History: v.History}
-	item.History.ID, item.Incomplete = item.Path, CheckComplete(v.Dir, v.History.Generation) != nil
+	item.History.ID = item.Path
+	blank, err := IsBlank(v.Dir, v.History.Generation)
+	item.Incomplete = blank || err != nil || CheckComplete(v.Dir, v.History.Generation) != nil
 	if _, err := s.Trash.Put(s.groupBin(), v.Dir, "", item); err != nil {
 		return err
 	}

@@ -105,6 +105,9 @@ func (s *Store) UndeleteDirectory(e trash.Entry) error {
 	if err := CheckLocation(e.Location); err != nil {
 		return err
 	}
+	if err := checkUndeletable(e); err != nil {
+		return err
+	}
 	root := s.GroupDir(e.Group)
 	if e.Group == "" {
 		v, err := s.Locate(e.Location)

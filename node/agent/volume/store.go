@@ -45,8 +45,8 @@ type Config struct {
 // methods block on disk I/O, but a disk that hangs does not delay calls about volumes on other disks.
 type Store struct {
 	Trash *trash.Trash
-	// DetachCopy, if set, is called before a volume gets its first task or is destroyed. It stops the passes from and to
-	// the volume until release is called, and finishes one that is partly applied.
+	// DetachCopy, if set, is called before a volume gets its first task or is destroyed. It stops the volume's passes and
+	// its restore until release is called, and finishes a pass that is partly applied.
 	DetachCopy func(v Volume, destroy bool) (release func())
 
 	cfg      Config
