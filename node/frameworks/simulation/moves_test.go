@@ -160,12 +160,12 @@ func (w *world) checkFinalCopy(m protection.Move, target *services.Instance) {
 	}
 }
 
-// checkVolumeRequest checks a request that has reached its node, even if the node will reject it.
-func (w *world) checkVolumeRequest(c *volumeCall) {
-	if c.Operation != wire.Fill {
+// checkVolumeRequest checks a request of the worker, even if its node will reject it.
+func (w *world) checkVolumeRequest(r wire.Request) {
+	if r.Operation != wire.Fill {
 		return
 	}
-	if v := c.node.volumes[c.Volumes[0].ID]; v != nil && v.isStandby() {
+	if v := w.created[r.Volumes[0].ID]; v != nil && v.isStandby() {
 		w.fail("copy-overwritten", "a move writes to the standby copy %s in place", v.instance)
 	}
 }

@@ -111,6 +111,7 @@ func (v volumeNetwork) Open(ctx context.Context, agent string, r wire.Request) (
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	v.w.checkVolumeRequest(r)
 	return v.w.sendVolumeRequest(ctx, agent, r), nil
 }
 
@@ -165,7 +166,6 @@ func (w *world) sendVolumeRequest(ctx context.Context, agent string, r wire.Requ
 			c.deliver(unreachableDelay, volumeResponse{err: errUnreachable})
 			return
 		}
-		w.checkVolumeRequest(c)
 		c.serve()
 	})
 	return c
@@ -198,7 +198,10 @@ func (c *volumeCall) Await(_ func(wire.Progress), data io.Writer) (wire.Result, 
 	if c.closed {
 		return wire.Result{}, io.ErrClosedPipe
 	}
+	return c.takeResponse(data)
+}
 
+func (c *volumeCall) takeResponse(data io.Writer) (wire.Result, error) {
 	r := c.responses[0]
 	c.responses = slices.Delete(c.responses, 0, 1)
 	if r.data != nil {
