@@ -118,7 +118,7 @@ func (c *volumeCall) shelveCopy() (*volume, error) {
 		disk.installed[key] = nil
 	}
 	if c.Arrangement.Action == wire.Discard {
-		c.w.checkGroupErasure(key, v)
+		c.w.checkGroupErasure(key, c.node.name, v)
 		delete(disk.shelved, id)
 	}
 	return v, nil

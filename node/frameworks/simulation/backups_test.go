@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"path"
@@ -9,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -36,23 +33,6 @@ func (w *world) backupsOf(service string) (all []backups.Backup) {
 	}
 	slices.SortFunc(all, backups.Compare)
 	return all
-}
-
-func (w *world) backUpManually(st step) {
-	w.request(func(s *services.Scheduler, _ time.Time) error {
-		set, err := s.VolumesAt(st.args[0], new(st.number(1)))
-		if err != nil {
-			return err
-		}
-		w.callWorker(func(ctx context.Context, worker *transfer.Worker) error {
-			result, err := worker.Backup(ctx, set, transfer.Target{Store: &wire.Store{Location: "/backups"}}, nil, nil)
-			if err != nil {
-				return err
-			}
-			return worker.RecordManualBackup(ctx, set, result)
-		})
-		return nil
-	})
 }
 
 func (c *volumeCall) serveList() error {

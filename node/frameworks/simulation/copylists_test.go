@@ -28,7 +28,7 @@ func (n *node) listCopies() (listed []wire.ShelvedCopy) {
 		})
 
 		// A process that a recovery has left behind has acknowledged writes too, and the snapshot may know only those.
-		if l := n.w.groupLine(key); inUse && !slices.Contains(c.content, l.head) {
+		if l := n.w.groupLine(key, n.name); inUse && !slices.Contains(c.content, l.head) {
 			l.forked = true
 		}
 	}

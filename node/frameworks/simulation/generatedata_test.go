@@ -82,6 +82,8 @@ var standbyMoves = []move{
 	template(3, "damage-copy $n"),
 	template(4, "damage-copy $n; partition $service; recover-volume $service 0; wait $short; elect; wait 3s; "+
 		"recover-volume $service 0; wait $short; force-volume $service $index; wait $long; heal $service"),
+	template(4, "move $service 0 any; wait 30s; damage-copy $n; partition $any; recover-volume $service 0; wait 3s; "+
+		"recover-volume $service 0; wait $short; heal $any"),
 	template(8, "attach-copy $service $n $index; wait $short"),
 	template(2, "wipe-copy $service $n"),
 	template(3, "drain $any; wait $long; reactivate $any"),

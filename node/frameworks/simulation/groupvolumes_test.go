@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"path"
@@ -11,7 +10,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
@@ -47,15 +45,10 @@ func (d groupDisk) find(id string) *volume {
 	return d.shelved[id]
 }
 
-func (w *world) groupLine(key string) *groupLine {
-	w.groupLines[key] = cmp.Or(w.groupLines[key], &groupLine{})
-	return w.groupLines[key]
-}
-
 func (p *process) groupMounts() (keys []string) {
 	for _, v := range p.tasks[0].info.GetContainer().GetVolumes() {
 		if d := v.GetSource().GetDockerVolume(); d.GetDriver() == mesos.GroupVolumeDriver &&
-			p.node.w.scenario.has("project") {
+			p.node.w.oracle != nil {
 			keys = append(keys, d.GetName())
 		}
 	}
@@ -83,7 +76,7 @@ func (w *world) mountGroupVolumes(p *process) bool {
 		if disk.installed[key] == nil {
 			disk.installed[key] = &volume{generation: generation.First, lineage: w.newLineage()}
 		}
-		l, content := w.groupLine(key), disk.installed[key].content
+		l, content := w.groupLine(key, p.node.name), disk.installed[key].content
 		if p.serial < l.waived || l.forked {
 			continue
 		}
@@ -92,7 +85,7 @@ func (w *world) mountGroupVolumes(p *process) bool {
 		}
 		for _, n := range w.nodes {
 			elsewhere := func(o *process) bool {
-				return n != p.node && o.alive() && o.started && o.serial > l.waived &&
+				return n != p.node && w.groupLine(key, n.name) == l && o.alive() && o.started && o.serial > l.waived &&
 					slices.Contains(o.groupMounts(), key)
 			}
 			if !l.free && slices.ContainsFunc(n.processes, elsewhere) {
@@ -113,15 +106,16 @@ func (w *world) writeGroupVolumes(p *process) {
 		if c == nil || c.generation%2 == 0 {
 			w.fail("group-fence", "%s writes to %s on %s, which is fenced", p.id, key, p.node.name)
 		}
-		if c.content = append(slices.Clip(c.content), w.nextSerial()); p.serial > w.groupLine(key).waived {
-			w.groupLine(key).head = w.serial
+		c.content = append(slices.Clip(c.content), w.nextSerial())
+		if l := w.groupLine(key, p.node.name); p.serial > l.waived {
+			l.head = w.serial
 		}
 	}
 }
 
 // waiveGroupVolume records that a user has allowed a volume to continue with other data.
-func (w *world) waiveGroupVolume(key string) {
-	l := w.groupLine(key)
+func (w *world) waiveGroupVolume(key, host string) {
+	l := w.groupLine(key, host)
 	l.free, l.waived = true, w.nextSerial()
 }
 
@@ -135,8 +129,8 @@ func (w *world) groupCopyAt(r placement.Reservation) (*node, *volume) {
 }
 
 // checkGroupErasure checks that a deleted copy does not have the last write alone.
-func (w *world) checkGroupErasure(key string, deleted *volume) {
-	l := w.groupLine(key)
+func (w *world) checkGroupErasure(key, host string, deleted *volume) {
+	l := w.groupLine(key, host)
 	if l.free || !slices.Contains(deleted.content, l.head) || deleted.generation%2 == 0 {
 		return // a fenced copy is deleted only by a user, and a passive one has no writes of its own
 	}
@@ -145,32 +139,6 @@ func (w *world) checkGroupErasure(key string, deleted *volume) {
 	}) {
 		w.fail("data-lost", "the copy %s is deleted with the last write", deleted.id)
 	}
-}
-
-// recoverProject starts a recovery as the API does.
-func (w *world) recoverProject(st step) {
-	w.request(func(s *services.Scheduler, now time.Time) error {
-		r := services.MoveRequest{Kind: protection.Recovery, Service: st.args[0], OnDamage: damagePolicy(st)}
-		affected, err := s.AffectedVolumes(r)
-		if err != nil {
-			return err
-		}
-		for _, v := range affected {
-			available := false
-			if services.GroupVolumePath(v.Service) != "" {
-				_, c := w.groupCopyAt(v.Reservation)
-				available = c != nil
-			} else if len(v.Volumes) > 0 {
-				_, c := w.readable(v.Reservation)
-				available = c != nil
-			}
-			if !available {
-				r.AllUnavailable = append(r.AllUnavailable, v.Instance)
-			}
-		}
-		_, err = w.startRecovery(now, r)
-		return err
-	})
 }
 
 // pendingProject describes what keeps the project's volumes from being in order.

@@ -20,25 +20,14 @@ type moveModel struct {
 }
 
 func (w *world) startMove(st step) {
-	r := services.MoveRequest{Kind: protection.Relocation, Service: st.args[0], Index: new(st.number(1))}
-	if w.scenario.has("project") {
-		r.Index = nil
-	}
-	if st.op == "restore" {
-		r.Kind, r.Archive = protection.Restore, "/backups"
-		w.userRestores[r.Service] = true
-	} else if n := w.hosts[st.args[2]]; n != nil {
+	r := services.MoveRequest{Kind: protection.Relocation, Service: st.args[0], Index: w.indexOf(st)}
+	if n := w.hosts[st.args[2]]; n != nil {
 		r.Agent = n.id
 	} else if at := slices.Index(nodeNames, st.args[2]); at >= 0 && r.Index == nil {
 		r.Agent = w.nodes[at].id
 	}
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		_, err := s.StartMove(now, r, w.machines())
-		if err == nil && r.Kind == protection.Restore && r.Index != nil && *r.Index > 0 {
-			if below, _ := s.CurrentVolumes(r.Service, new(*r.Index-1)); below.Instance == "" {
-				w.serviceModels[r.Service].sparse = true // the restore may take the last disk
-			}
-		}
 		return err
 	})
 }
@@ -56,7 +45,9 @@ func (w *world) changeMoves(st step) {
 			case "cancel-move":
 				w.checkRejection(s.CancelMove(b.now, m.ID))
 			case "revert-move":
-				w.checkRejection(s.RevertMove(b.now, m.ID, w.machines()))
+				err := s.RevertMove(b.now, m.ID, w.machines())
+				w.checkRejection(err)
+				w.recordConsent(err == nil && m.Together == "", nil) // the user has named a move of one volume
 			case "confirm-move":
 				w.giveUpCopies(m.Service, m.Index)
 				if s.ConfirmMove(b.now, m.ID) == nil {
@@ -118,7 +109,7 @@ func (w *world) switchData(m protection.Move, known *moveModel) {
 	w.checkIntact(m, known)
 	if services.GroupVolumePath(m.Service) != "" {
 		if m.Kind != protection.Relocation {
-			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID))
+			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID), known.secondary.Host)
 			w.oracle.rewound[m.Service] = true
 		}
 		return
@@ -187,7 +178,12 @@ func (w *world) pendingMove() (pending string) {
 		hopeless := m.Waiting != "" || w.mayBeStuck(m.Service) ||
 			!slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == m.Agent })
 		if services.GroupVolumePath(m.Service) != "" {
-			m.Reverting, m.From, m.Current = false, nil, nil // its directories are never lost
+			isMissing := func(i *services.Instance) bool {
+				return i != nil && !w.isAvailable(services.VolumeSet{Service: m.Service, Reservation: i.Reservation()})
+			}
+			hopeless = hopeless || isMissing(m.From) || (m.Reverting && isMissing(m.Secondary)) ||
+				(m.CopiesInstance() && isMissing(m.Current))
+			m.Reverting, m.From, m.Current = false, nil, nil
 		}
 		if m.Reverting {
 			target, _ := w.directoriesOf(m.Secondary)

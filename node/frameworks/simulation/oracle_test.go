@@ -19,6 +19,7 @@ type oracle struct {
 	rewound   map[string]bool // services that a user may have returned to older data
 	forced    map[string]bool // moves for which a user has accepted a damaged copy
 	restored  bool            // the state has been recovered
+	instants
 }
 
 // A line follows the data of one slot from volume to volume.
@@ -34,6 +35,7 @@ type line struct {
 func newOracle() *oracle {
 	return &oracle{
 		lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]bool{}, forced: map[string]bool{},
+		instants: instants{transactions: map[uint64]transaction{}, consents: map[string]*consent{}},
 	}
 }
 
@@ -88,11 +90,13 @@ func (w *world) write(p *process) {
 func (w *world) writeEverywhere() {
 	for _, n := range w.nodes {
 		for _, p := range n.processes {
+			before := w.serial
 			if p.writing() {
 				w.write(p)
 			}
 			if p.alive() && p.started {
 				w.writeGroupVolumes(p)
+				w.recordTransaction(p, before)
 			}
 		}
 	}
@@ -129,6 +133,9 @@ func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
 		if matches(v) {
 			if w.oracle.deletable[v.Instance] = true; v.Index >= 0 {
 				w.waiveIndex(v.Service, v.Index)
+				if v.GroupVolume != "" {
+					w.waiveGroupVolume(keyOf(v.Volumes[0].ID), v.Host)
+				}
 				w.waive(func(_ slot, l *line) bool { // a recovered state may list the volume under another index
 					return l.writer != nil && placement.InstanceOfTask(l.writer.id) == v.Instance
 				})
@@ -152,6 +159,7 @@ func (w *world) waiveMachine(agent string) {
 	for _, v := range w.scheduler().Volumes(nil) {
 		if v.Agent == agent {
 			recorded[slot{v.Service, strconv.Itoa(v.Index), "data"}] = true
+			w.waiveDispensableCopy(v)
 		}
 		if a := w.scheduler().App(v.Service); v.Agent == agent && (a == nil || w.mayStartEmpty(a, agent)) {
 			w.waiveIndex(v.Service, v.Index)

@@ -120,6 +120,7 @@ func (p *process) then(d time.Duration, next func()) {
 
 func (p *process) start() {
 	w := p.node.w
+	before := w.serial
 	if p.node.broken || p.node.unmounted && len(p.mounts) > 0 || w.injectFailure("starting") ||
 		!p.useVolumes() || !w.mountGroupVolumes(p) {
 		p.reason = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum()
@@ -127,6 +128,10 @@ func (p *process) start() {
 		return
 	}
 	w.mountVolumes(p)
+	if w.oracle != nil {
+		w.checkInstant(p, before)
+		w.recordTransaction(p, before)
+	}
 	p.started = true
 	p.enter(mesos.TaskState_TASK_RUNNING)
 	if w.injectFailure("running") {

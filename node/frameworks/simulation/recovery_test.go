@@ -90,6 +90,9 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 		inInstanceID := strings.ReplaceAll(service[1:], "/", "_")
 		return strings.Contains(d.What, service[1:]) || strings.Contains(d.What, inInstanceID)
 	}
+	namesGroupVolume := func(v services.VolumeSet) bool {
+		return v.GroupVolume != "" && strings.Contains(d.What, v.GroupVolume)
+	}
 	switch d.Kind {
 	case recovery.HeldWipe:
 		for _, h := range w.scheduler().HeldOperations() {
@@ -104,7 +107,8 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
 	case services.Conflict, services.MissingVolume, services.UnknownService, protection.Revert:
-		if strings.Contains(d.What, "/shop/compose/") {
+		w.recordConsent(true, nil) // the report shows each copy, and the user decides about each
+		if slices.ContainsFunc(w.scheduler().Volumes(nil), namesGroupVolume) {
 			w.forkGroupVolumes()
 		}
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
@@ -114,21 +118,6 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 	}
 	_, err := w.scheduler().ResolveDifference(now, d.ID, confirm, w.machines())
 	w.checkRejection(err)
-}
-
-// recoverNamedCopy runs the `muster volume recover COPY` that the remedy of a difference has, if any.
-func (w *world) recoverNamedCopy(d services.Difference) {
-	w.request(func(s *services.Scheduler, now time.Time) error {
-		for _, v := range s.Volumes(w.machines()) {
-			if v.GroupVolume != "" && strings.Contains(d.Remedy, "muster volume recover "+services.CopyID(v.Instance)) {
-				w.forkGroupVolumes()
-				return w.startFromCopy(now, services.MoveRequest{
-					Kind: protection.Attachment, Service: v.Service, Index: new(v.CopyOf), Copy: v.Instance,
-				})
-			}
-		}
-		return nil
-	})
 }
 
 // finishData checks that the remedies in the report get every service running again.
@@ -156,7 +145,11 @@ func (w *world) finishData() {
 		w.wipeLost()
 		w.removeLostAgents()
 		w.reuniteProject()
+		w.reuniteWriters()
 		for _, id := range w.serviceIDs {
+			if w.awaitsFile(id) {
+				continue
+			}
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)
 			if len(w.processesOf(id)) != status.Ready || exists && status.Ready != status.App.Instances {
 				return "the processes differ from the definition" + w.status([]string{id})
@@ -183,11 +176,13 @@ func (w *world) tearDownOtherFrameworks() {
 	}
 }
 
-// wipeLost wipes the instances that wait for volumes which are lost.
+// wipeLost wipes the instances that wait for volumes which are lost. A lost group volume is replaced with a copy.
 func (w *world) wipeLost() {
 	for _, v := range w.scheduler().Volumes(nil) {
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.volumes[v.Volumes[0].ID] != nil })
-		if v.Index >= 0 && (!exists || v.State == services.Lost) {
+		if w.isLostGroupVolume(v) {
+			w.attachAnyCopy(v)
+		} else if v.GroupVolume == "" && v.Index >= 0 && (!exists || v.State == services.Lost) {
 			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
 		}
 	}

@@ -125,7 +125,7 @@ var operations = map[string]operation{
 
 	// Moves. The node "any" lets the scheduler choose.
 	"move":         {"SERVICE INDEX NODE", (*world).startMove},
-	"restore":      {"SERVICE INDEX", (*world).startMove},
+	"restore":      {"SERVICE INDEX", (*world).restoreLatest},
 	"confirm-move": {"SERVICE", (*world).changeMoves},
 	"cancel-move":  {"SERVICE", (*world).changeMoves},
 	"revert-move":  {"SERVICE", (*world).changeMoves},
@@ -146,9 +146,16 @@ var operations = map[string]operation{
 	"attach-copy":    {"SERVICE N INDEX", (*world).changeCopy},
 	"wipe-copy":      {"SERVICE N", (*world).changeCopy},
 
+	// Requests for a writer of several volumes. The suffix "single" stands for --single-volume.
+	"attach-single":  {"SERVICE N INDEX", (*world).changeCopy},
+	"backup-single":  {"SERVICE INDEX", (*world).backUpManually},
+	"restore-backup": {"SERVICE N", (*world).restoreBackup},
+	"restore-single": {"SERVICE N", (*world).restoreBackup},
+	"follow-remedy":  {"N", (*world).followRemedy},
+
 	// These also need the setting "project".
-	"recover-project": {"SERVICE", (*world).recoverProject},
-	"force-project":   {"SERVICE", (*world).recoverProject},
+	"recover-project": {"SERVICE", (*world).recoverVolume},
+	"force-project":   {"SERVICE", (*world).recoverVolume},
 
 	// Requests to the jobs scheduler.
 	"job":        {"", (*world).defineJob},

@@ -150,7 +150,7 @@ func TestSameSeedGivesSameHistory(t *testing.T) {
 		var first, second strings.Builder
 		kinds := []func(uint64) scenario{
 			generate, generateData, generateRollouts, generateStandby, generateProject,
-			generateUpgrade, generateWorkers, generateReplacement, generateInputs, generateWaits,
+			generateUpgrade, generateWorkers, generateReplacement, generateInputs, generateWaits, generateInstants,
 		}
 		sc := history(kinds[int(i)%len(kinds)], seed)
 		play(sc, &first)

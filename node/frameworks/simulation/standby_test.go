@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -34,6 +33,9 @@ func (v *volume) continues(earlier *volume) bool {
 // readable returns the first volume of a reservation and its node. The volume is nil if the node lacks it, and both are
 // nil if the node cannot tell.
 func (w *world) readable(r placement.Reservation) (*node, *volume) {
+	if r.Role == "" {
+		return w.groupCopyAt(r)
+	}
 	switch n, list := w.directoriesOf(&services.Instance{Agent: r.Agent, Volumes: r.Volumes}); {
 	case n == nil || n.unmounted:
 		return nil, nil
@@ -108,35 +110,6 @@ func (w *world) giveUpCopies(service string, index int) {
 	}
 }
 
-// startFromCopy imitates the API, which first asks the instance's node for its volumes.
-func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
-	current, err := w.scheduler().CurrentVolumes(r.Service, r.Index)
-	if err != nil {
-		return err
-	}
-	if _, v := w.readable(current.Reservation); v == nil && current.State != services.Lost {
-		r.Unavailable = current.Instance
-	}
-	earlier := w.scheduler().Moves()
-	m, err := w.startRecovery(now, r)
-	if m.Kind == protection.Restore { // there is no standby copy, so the recovery uses a backup
-		w.userRestores[r.Service] = true
-	}
-	repeated := slices.ContainsFunc(earlier, func(e protection.Move) bool { return e.ID == m.ID })
-	if r.Kind == protection.Recovery && m.From != nil && !repeated {
-		w.checkRecoveryChoice(w.created[m.From.Volumes[0].ID], w.created[current.Volumes[0].ID])
-	}
-	return err
-}
-
-func (w *world) recoverVolume(st step) {
-	w.request(func(_ *services.Scheduler, now time.Time) error {
-		return w.startFromCopy(now, services.MoveRequest{
-			Kind: protection.Recovery, Service: st.args[0], Index: new(st.number(1)), OnDamage: damagePolicy(st),
-		})
-	})
-}
-
 // checkRecoveryChoice compares the chosen copy with the lost volume, and with the standby copies that are available.
 func (w *world) checkRecoveryChoice(chosen, lost *volume) {
 	if chosen == nil || lost == nil || len(chosen.content) == 0 || len(lost.content) == 0 {
@@ -148,39 +121,10 @@ func (w *world) checkRecoveryChoice(chosen, lost *volume) {
 	for _, set := range w.scheduler().Volumes(nil) {
 		_, v := w.readable(set.Reservation)
 		if set.State == services.Standby && !set.AsOf.IsZero() && v != nil && v.isStandby() && lost.continues(v) &&
-			set.Damage == "" && v.standby.reported > chosen.lastWrite() {
+			v.standby.reported > chosen.lastWrite() {
 			w.fail("recovery-choice", "%s is older than %s", chosen.instance, v.instance)
 		}
 	}
-}
-
-// changeCopy attaches or wipes the Nth of a service's volumes that no instance uses.
-func (w *world) changeCopy(st step) {
-	w.request(func(s *services.Scheduler, now time.Time) error {
-		unused := slices.DeleteFunc(s.Volumes(w.machines()), func(v services.VolumeSet) bool {
-			return v.Service != st.args[0] || v.Index >= 0 || v.State == services.Wiping
-		})
-		if len(unused) == 0 || w.oracle == nil {
-			return services.ErrUnknown
-		}
-		v := unused[st.number(1)%len(unused)]
-		if st.op == "wipe-copy" {
-			w.instanceWiped(v.Instance)
-			w.giveUpCopies(v.Service, v.CopyOf)
-			return s.WipeVolumes(now, v.Instance, w.machines())
-		}
-		err := s.AttachVolumes(now, v.Instance, st.number(2), w.machines())
-		if errors.Is(err, services.ErrNeedsMove) {
-			return w.startFromCopy(now, services.MoveRequest{
-				Kind: protection.Attachment, Service: v.Service, Index: new(st.number(2)), Copy: v.Instance,
-			})
-		}
-		if err == nil {
-			w.waiveIndex(v.Service, -1)
-			w.oracle.rewound[v.Service] = true
-		}
-		return err
-	})
 }
 
 // pendingStandby describes an instance that does not have exactly one standby copy, with all writes and on another node.
@@ -188,7 +132,7 @@ func (w *world) pendingStandby() string {
 	all := w.scheduler().Volumes(nil)
 	for _, set := range all {
 		a := w.scheduler().App(set.Service)
-		if a == nil || set.State != services.InUse {
+		if a == nil || set.State != services.InUse || slices.ContainsFunc(set.Users, w.awaitsFile) {
 			continue
 		}
 		copies := slices.DeleteFunc(slices.Clone(all), func(c services.VolumeSet) bool {

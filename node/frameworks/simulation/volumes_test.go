@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage/restore"
 	"muster/offers/mesos"
 )
 
@@ -219,25 +220,19 @@ func (w *world) machines() (out []placement.Machine) {
 
 // attachVolumes attaches the Nth spare or orphaned volume set of a service to an instance index.
 func (w *world) attachVolumes(st step) {
-	w.services.enqueue(func(b *batch) {
+	w.withWriters(func(b *batch) error {
 		s, service := w.scheduler(), st.args[0]
 		before := s.Volumes(w.machines())
 		free := slices.DeleteFunc(slices.Clone(before), func(v services.VolumeSet) bool {
 			return v.Service != service || v.State != services.Spare && v.State != services.Orphaned
 		})
 		if len(free) == 0 {
-			return
+			return services.ErrUnknown
 		}
 		chosen, index := free[st.number(1)%len(free)], st.number(2)
-		if err := s.AttachVolumes(b.now, chosen.Instance, index, w.machines()); err != nil {
-			w.checkRejection(err)
-			return
-		}
-		if w.oracle != nil {
-			w.trustWorkers()
-			w.waiveIndex(service, -1)
-			w.oracle.rewound[service] = true
-			return
+		_, err := w.attachInPlace(b.now, chosen, restore.AttachRequest{Index: index})
+		if err != nil || w.oracle != nil {
+			return err
 		}
 		for _, a := range w.byOwner[service] {
 			a.killAllowed = a.killAllowed || a.index() == st.args[2]
@@ -251,6 +246,7 @@ func (w *world) attachVolumes(st step) {
 			w.serviceModels[service].sparse = true
 		}
 		b.stored = append(b.stored, func() { w.moveData(moved) })
+		return nil
 	})
 }
 

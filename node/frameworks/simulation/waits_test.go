@@ -146,7 +146,7 @@ func (w *world) checkObstacles() {
 		return
 	}
 	for s := range w.scheduler().Summaries(w.wallClock()) {
-		if s.Obstacle != nil && placeable(s.App) {
+		if s.Obstacle != nil && placeable(s.App) && w.separatedVolumes(s.App.ID) == nil {
 			w.fail("false-obstacle", "%s can run, but has the obstacle %v", s.App.ID, s.Obstacle)
 		}
 	}
