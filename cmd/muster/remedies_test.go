@@ -80,6 +80,7 @@ func TestRemediesParse(t *testing.T) {
 		problems.BackupKeyUnusable: "NAME", problems.CheckFailed: "ADDRESS", problems.WebhookFailing: "URL",
 		problems.NodeDown: "TOKEN", problems.NoLeader: "TOKEN", problems.GroupVolumeSplit: "NODE",
 		problems.ServiceExceedsImageOwner: "NAME", problems.JobExceedsImageOwner: "NAME",
+		problems.SingleVoter: "KEYFILE",
 	}
 	top := fullRoot()
 	for line := range strings.Lines(readRemedies(t)) {
