@@ -88,7 +88,11 @@ func generateWorkers(seed uint64) scenario {
 		sc.settings = append(sc.settings, "workers")
 		return sc
 	}
+	return generateWorkerVolumes(seed)
+}
 
+func generateWorkerVolumes(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 15))}
 	g.defineDatabase()
 	g.expand("wait $short; snapshot; wait 3s")
 	g.addMoves(slices.Concat(dataMoves, workerMoves, workerMoves))

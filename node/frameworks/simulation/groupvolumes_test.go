@@ -25,10 +25,11 @@ type groupDisk struct {
 
 // groupLine follows the data of one group volume.
 type groupLine struct {
-	head   uint64 // the last acknowledged write
-	waived uint64 // the processes launched before this have been given up
-	free   bool   // the next process may find any data
-	forked bool   // the data has two branches, between which only a user can choose
+	head    uint64 // the last acknowledged write
+	machine string // the peer ID of the node that has made it
+	waived  uint64 // the processes launched before this have been given up
+	free    bool   // the next process may find any data
+	forked  bool   // the data has two branches, between which only a user can choose
 
 	splitSince time.Time // see checkSplits
 	splitTerm  uint64
@@ -109,6 +110,7 @@ func (w *world) writeGroupVolumes(p *process) {
 		c.content = append(slices.Clip(c.content), w.nextSerial())
 		if l := w.groupLine(key, p.node.name); p.serial > l.waived {
 			l.head = w.serial
+			l.machine = p.node.peer()
 		}
 	}
 }

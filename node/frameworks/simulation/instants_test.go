@@ -62,8 +62,8 @@ func (w *world) recordTransaction(p *process, after uint64) {
 // checkInstant checks the data that a process has found at its start. It has made the writes after the given serial
 // number itself.
 func (w *world) checkInstant(p *process, after uint64) {
-	if w.serviceModels[p.owner] == nil {
-		return // the scheduler rejects no request for the sake of a job
+	if w.serviceModels[p.owner] == nil && !w.checksKnownDefects() {
+		return
 	}
 	c := w.oracle.consentOf(p.owner)
 	if c.pending {
@@ -186,6 +186,14 @@ func TestInstantHistories(t *testing.T) { playHistories(t, *histories/10, genera
 
 // generateInstants returns a history in which users give other data to a writer of several volumes.
 func generateInstants(seed uint64) scenario {
+	if seed/2%2 == 0 { // the lowest bit selects the settings
+		return indexAndShared.apply(generateAttachments(seed))
+	}
+	return twoShared.apply(generateAttachments(seed))
+}
+
+// generateAttachments returns a history in which users choose among the copies and backups of a service.
+func generateAttachments(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 14)), services: []string{"/db"}}
 	b := body{}
 	b.merge(`"id":"/db","cmd":"serve","container":{"volumes":[{"containerPath":"data","persistent":{"size":16}}]}`)
@@ -200,6 +208,5 @@ func generateInstants(seed uint64) scenario {
 	} else {
 		g.addMoves(slices.Concat(instantMoves, instantMoves, standbyMoves))
 	}
-	sc := scenario{seed: seed, settings: []string{"data"}, steps: g.steps}
-	return pick(g, indexAndShared, twoShared).apply(sc)
+	return scenario{seed: seed, settings: []string{"data"}, steps: g.steps}
 }

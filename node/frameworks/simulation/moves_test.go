@@ -47,7 +47,7 @@ func (w *world) changeMoves(st step) {
 			case "revert-move":
 				err := s.RevertMove(b.now, m.ID, w.machines())
 				w.checkRejection(err)
-				w.recordConsent(err == nil && m.Together == "", nil) // the user has named a move of one volume
+				w.recordConsent(err == nil && m.Together == "" && !w.checksKnownDefects(), nil)
 			case "confirm-move":
 				w.giveUpCopies(m.Service, m.Index)
 				if s.ConfirmMove(b.now, m.ID) == nil {

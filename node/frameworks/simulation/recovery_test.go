@@ -46,6 +46,7 @@ func (w *world) recoverState() {
 	w.markForks()
 	w.elect()
 	w.recordKnownVolumes()
+	w.waiveUnknownGroupVolumes()
 	for _, h := range w.scheduler().HeldOperations() {
 		if h.Wiped != nil && h.Wiped.Reservation().Generation%2 == 1 { // wiped, and not retained by a move
 			w.waiveIndex(h.Target, h.Wiped.Index)
@@ -103,6 +104,7 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 	case recovery.HeldDeletion:
 		w.allowDeletion(func(v services.VolumeSet) bool { return confirm && named(v.Service) })
 	case services.AwaitedNode:
+		w.forkUnreportedGroupVolumes()
 		for _, l := range w.oracle.lines {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
@@ -180,9 +182,9 @@ func (w *world) tearDownOtherFrameworks() {
 func (w *world) wipeLost() {
 	for _, v := range w.scheduler().Volumes(nil) {
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.volumes[v.Volumes[0].ID] != nil })
-		if w.isLostGroupVolume(v) {
+		if w.isLostGroupVolume(v) && !w.wipesWhenLost(v) {
 			w.attachAnyCopy(v)
-		} else if v.GroupVolume == "" && v.Index >= 0 && (!exists || v.State == services.Lost) {
+		} else if v.Index >= 0 && ((!exists && v.GroupVolume == "") || v.State == services.Lost) {
 			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
 		}
 	}

@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -49,15 +50,17 @@ func (w *world) withWriters(do func(*batch) error) {
 
 // indexOf returns the index in a step's second argument. The volumes of a project are named without one.
 func (w *world) indexOf(st step) *int {
-	if len(st.args) < 2 || (w.scenario.has("project") && !w.scenario.has("per-node")) {
+	if len(st.args) < 2 || w.scenario.has("project") {
 		return nil
 	}
 	return new(st.number(1))
 }
 
-// volumeIDsOf returns the ID of a service, and those of all volumes with a common writer.
+// volumeIDsOf returns the ID of a service, and those of its group volumes and of all volumes with a common writer.
 func (w *world) volumeIDsOf(service string) []string {
-	return append([]string{service}, w.scheduler().WriterVolumeIDs(service)...)
+	ids := slices.AppendSeq(w.scheduler().WriterVolumeIDs(service), maps.Keys(w.scheduler().RelatedIDs(service, false)))
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 func isSingleVolume(st step) bool { return strings.HasSuffix(st.op, "-single") }
@@ -111,7 +114,6 @@ func (w *world) restoreBackup(st step) {
 		all = append(all, w.backupsOf(id)...)
 	}
 	slices.SortFunc(all, backups.Compare)
-	all = slices.Compact(all)
 	if len(all) == 0 {
 		return
 	}
@@ -296,8 +298,12 @@ func (w *world) attachInPlace(now time.Time, v services.VolumeSet, r restore.Att
 // completeCopiesOf returns the copies of a live volume that reachable nodes have.
 func (w *world) completeCopiesOf(live services.VolumeSet) []services.VolumeSet {
 	return slices.DeleteFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
-		hasData := v.State == services.Retained || (v.State == services.Standby && !v.AsOf.IsZero())
-		return v.Service != live.Service || v.CopyOf != live.Index || !hasData || !w.isAvailable(v)
+		isUnused := v.State == services.Retained || (v.State == services.Standby && !v.AsOf.IsZero())
+		if v.Service != live.Service || v.CopyOf != live.Index || !isUnused {
+			return true
+		}
+		_, c := w.readable(v.Reservation)
+		return c == nil || (c.generation == 0 && c.passed.IsZero())
 	})
 }
 

@@ -6,10 +6,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
+	"muster/offers/registry"
 )
 
 // A scope says which volumes the services of a history have. The generators write histories for persistent volumes,
@@ -24,60 +26,179 @@ type scope struct {
 var (
 	indexAndShared = scope{name: "index-and-shared", persistent: true, groups: []string{"wal"}}
 	twoShared      = scope{name: "two-shared", groups: []string{"files", "wal"}}
+
+	scopes = []scope{
+		{name: "index", persistent: true},
+		{name: "shared", groups: []string{"files"}},
+		indexAndShared,
+		twoShared,
+		{name: "node", persistent: true, perNode: true},
+		{name: "node-group", groups: []string{"files"}, perNode: true},
+		{name: "node-and-node-group", persistent: true, groups: []string{"wal"}, perNode: true},
+	}
 )
+
+// volumeHistories lists the kinds of history for the data oracle.
+var volumeHistories = []struct {
+	name     string
+	generate func(uint64) scenario
+}{
+	{"Data", generateData},
+	{"Rewind", generateRewind},
+	{"Standby", generateStandby},
+	{"Project", generateProject},
+	{"Replacement", generateReplacement},
+	{"Worker", generateWorkerVolumes},
+	{"Upgrade", generateVolumeUpgrade},
+	{"Instant", generateAttachments},
+}
+
+// TestScopeHistories runs every kind of volume history for every scope.
+func TestScopeHistories(t *testing.T) {
+	t.Parallel()
+	for _, kind := range volumeHistories {
+		for _, s := range scopes {
+			t.Run(kind.name+"/"+s.name, func(t *testing.T) {
+				playHistories(t, max(*histories/250, 1), func(seed uint64) scenario { return s.apply(kind.generate(seed)) })
+			})
+		}
+	}
+}
+
+// TestScopesHaveTheirVolumes checks that the scheduler accepts the rewritten definitions. Otherwise their histories would
+// pass without a process.
+func TestScopesHaveTheirVolumes(t *testing.T) {
+	for _, kind := range volumeHistories {
+		for _, s := range scopes {
+			sc := s.apply(kind.generate(1))
+			w := newWorld(sc, nil)
+			w.runServices(sc.steps[slices.IndexFunc(sc.steps, func(st step) bool { return st.op == "run" })])
+			w.advance(5 * time.Second)
+			w.stopWorker()
+
+			processes := w.processesOf(w.serviceIDs[0])
+			if len(processes) == 0 {
+				t.Fatalf("%s/%s: no process has started", kind.name, s.name)
+			}
+			p := processes[0]
+			got := [3]bool{len(p.mounts) > 0, len(p.groupMounts()) > 0, w.scheduler().App(p.owner).IsGlobal()}
+			if want := [3]bool{s.persistent, len(s.groups) > 0, s.perNode}; got != want {
+				t.Errorf("%s/%s: persistent, group and global are %v, want %v", kind.name, s.name, got, want)
+			}
+		}
+	}
+}
 
 // apply returns a history with the volumes of the scope.
 func (s scope) apply(sc scenario) scenario {
+	isProject := sc.has("project")
+	if isProject && !s.isShared() {
+		sc.settings = slices.DeleteFunc(sc.settings, func(setting string) bool { return setting == "project" })
+	}
 	if s.perNode {
 		sc.settings = append(sc.settings, "per-node")
 	}
-	// The step "unmount" affects only persistent volumes.
-	sc.steps = slices.DeleteFunc(slices.Clone(sc.steps), func(st step) bool {
-		return st.op == "unmount" && len(s.groups) > 0
-	})
-	for n, st := range sc.steps {
-		if !strings.Contains(st.body, `"persistent"`) || strings.Contains(st.body, `"containers"`) {
+
+	var steps []step
+	for _, st := range sc.steps {
+		switch {
+		case st.op == "job" && !s.isShared(): // a job has no index, and no node of its own
 			continue
+		case strings.HasSuffix(st.op, "-project") && !s.isShared():
+			st = step{op: strings.TrimSuffix(st.op, "project") + "volume", args: []string{st.args[0], "0"}}
+		case (st.op == "run" || st.op == "update") && strings.Contains(st.body, `"volumes"`):
+			st.body = s.rewrite(st, isProject)
 		}
-		var app object
-		mustDecode(st.body, &app)
-		id, _ := app["id"].(string)
-		if st.op == "update" {
-			id = st.args[0]
-		}
-		s.rewrite(id, app)
-		sc.steps[n].body = string(must(json.Marshal(app)))
+		steps = append(steps, st)
 	}
-	return sc
+	sc.steps = steps
+	return s.avoidKnownDefects(sc)
 }
 
-func (s scope) rewrite(id string, app object) {
-	container := app["container"].(object)
-	volumes := container["volumes"].([]any)
-	if !s.persistent {
-		volumes = nil
+func (s scope) isShared() bool { return len(s.groups) > 0 && !s.perNode }
+
+// rewrite returns the definition in a step with the volumes of the scope. The services of a project keep the group
+// volumes that they have in common, if the scope has any.
+func (s scope) rewrite(st step, isProject bool) string {
+	var app object
+	mustDecode(st.body, &app)
+	id, _ := app["id"].(string)
+	if st.op == "update" {
+		id = st.args[0]
 	}
+	if app["containers"] != nil { // the other scopes use an app in place of a pod
+		if !s.perNode && len(s.groups) == 0 {
+			return st.body
+		}
+		delete(app, "containers")
+		delete(app, "volumes")
+		app["cmd"] = "serve"
+		app["container"] = object{"volumes": []any{object{"containerPath": "data", "persistent": object{"size": 16}}}}
+	}
+
+	container := app["container"].(object)
+	volumes := slices.DeleteFunc(container["volumes"].([]any), func(v any) bool {
+		if v.(object)["persistent"] != nil {
+			return !s.persistent
+		}
+		return len(s.groups) == 0
+	})
 	for _, suffix := range s.groups {
-		volumes = append(volumes, object{"containerPath": suffix, "groupVolume": path.Base(id) + "-" + suffix})
+		if !isProject {
+			volumes = append(volumes, object{"containerPath": suffix, "groupVolume": path.Base(id) + "-" + suffix})
+		}
 	}
 	container["volumes"] = volumes
 
+	if isProject && !s.isShared() { // these tie the project to one node
+		delete(app, "labels")
+		delete(app, "constraints")
+	}
+	delete(app, "mode")
 	if s.perNode {
 		app["mode"] = "global"
 		delete(app, "instances")
-	} else if len(s.groups) > 0 {
-		delete(app, "mode")
 	}
+	return string(must(json.Marshal(app)))
 }
 
 // groupLine returns the line of the group volume that tasks on a host mount by a key. If the volume has data per node,
 // each host has its own.
 func (w *world) groupLine(key, host string) *groupLine {
-	if w.scenario.has("per-node") {
-		key += "@" + host
-	}
+	key = w.groupLineKey(key, host)
 	w.groupLines[key] = cmp.Or(w.groupLines[key], &groupLine{})
 	return w.groupLines[key]
+}
+
+func (w *world) groupLineKey(key, host string) string {
+	if w.scenario.has("per-node") {
+		return key + "@" + host
+	}
+	return key
+}
+
+// waiveUnknownGroupVolumes exempts the data that no recovered leader can know of. It is called after a recovery.
+func (w *world) waiveUnknownGroupVolumes() {
+	for _, l := range w.groupLines {
+		isKnown := func(a *registry.Agent) bool {
+			return a.GetPeerId() == l.machine && a.GetStatus() != registry.Agent_GONE
+		}
+		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.peer() == l.machine })
+		isRecorded := slices.ContainsFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
+			return v.GroupVolume != "" && v.Index >= 0 && w.peers[v.Agent] == l.machine &&
+				w.groupLines[w.groupLineKey(keyOf(v.Volumes[0].ID), v.Host)] == l
+		})
+		if l.head != 0 && !isRecorded && (!exists || !slices.ContainsFunc(w.registry.Agents(), isKnown)) {
+			l.forked = true
+		}
+	}
+}
+
+// forkUnreportedGroupVolumes records that a user continues without the nodes that have not reported since a recovery.
+func (w *world) forkUnreportedGroupVolumes() {
+	for _, l := range w.groupLines {
+		l.forked = l.forked || (l.head != 0 && w.reported[l.machine] == nil)
+	}
 }
 
 // waiveDispensableCopy records that the node of a group volume is gone, which gives up its data unless a writer waits
@@ -97,11 +218,17 @@ func (w *world) isLostGroupVolume(v services.VolumeSet) bool {
 	return v.GroupVolume != "" && v.Index >= 0 && (v.State == services.Lost || w.deadAgents[v.Agent])
 }
 
+// wipesWhenLost reports whether the simulated user gives up a lost group volume, so that its users start empty.
+func (w *world) wipesWhenLost(v services.VolumeSet) bool {
+	return v.State == services.Lost && len(w.completeCopiesOf(v)) == 0 && !w.avoidsWipe(v)
+}
+
 // awaitsFile reports whether a service needs a group volume whose data is lost, and that has no copy to replace it with.
 // The simulated user has no file to restore it from.
 func (w *world) awaitsFile(service string) bool {
 	return slices.ContainsFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
-		return w.isLostGroupVolume(v) && slices.Contains(v.Users, service) && len(w.completeCopiesOf(v)) == 0
+		return w.isLostGroupVolume(v) && !w.wipesWhenLost(v) && slices.Contains(v.Users, service) &&
+			len(w.completeCopiesOf(v)) == 0
 	})
 }
 
@@ -125,7 +252,7 @@ func (w *world) separatedVolumes(service string) []services.VolumeSet {
 	return nil
 }
 
-// reuniteWriters runs the move that the obstacle of a service with separated volumes suggests.
+// reuniteWriters moves the separated volumes of each service to one node.
 func (w *world) reuniteWriters() {
 	for _, id := range w.serviceIDs {
 		pair := w.separatedVolumes(id)
@@ -133,7 +260,9 @@ func (w *world) reuniteWriters() {
 			continue
 		}
 		w.request(func(s *services.Scheduler, now time.Time) error {
-			r := services.MoveRequest{Kind: protection.Relocation, Service: pair[1].Service, Agent: pair[0].Agent}
+			r := services.MoveRequest{
+				Kind: protection.Relocation, Service: pair[0].Service, Index: &pair[0].Index, Agent: pair[1].Agent,
+			}
 			_, err := s.StartMove(now, r, w.machines())
 			return err
 		})

@@ -75,6 +75,9 @@ func (w *world) recordDefinitions() {
 			m.versions[a.Version] = a
 			if a.Backup != nil && a.Backup.OnLoss == definition.RestoreOnLoss {
 				w.restoresOnLoss[id] = true
+				for _, mount := range a.GroupMounts() {
+					w.restoresOnLoss[services.GroupVolumeID(path.Dir(id), mount.Name)] = true
+				}
 			}
 			m.sparse = m.sparse || !a.IsResident() || a.IsGlobal()
 		}

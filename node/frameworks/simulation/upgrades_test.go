@@ -78,7 +78,18 @@ func TestUpgradeHistories(t *testing.T) { playHistories(t, *histories*2/5, gener
 // also replaces the leader, and then an admin finishes the upgrade.
 func generateUpgrade(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 11))}
-	sc := pick(g, generate, generate, generateCompose, generateInputs, generateData, generateStandby, generateProject)(seed)
+	kind := pick(g, generate, generate, generateCompose, generateInputs, generateData, generateStandby, generateProject)
+	return g.addUpgrade(kind(seed))
+}
+
+// generateVolumeUpgrade is generateUpgrade with only the histories for the data oracle.
+func generateVolumeUpgrade(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 16))}
+	kind := pick(g, generateData, generateStandby, generateProject, generateReplacement, generateAttachments)
+	return g.addUpgrade(kind(seed))
+}
+
+func (g *generator) addUpgrade(sc scenario) scenario {
 	sc.settings = append(sc.settings, "upgrading")
 
 	var upgrade []step
