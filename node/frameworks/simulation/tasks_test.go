@@ -23,6 +23,7 @@ type taskRunner struct {
 	tasks     []*workerTask // oldest first
 	current   *workerTask
 	scheduled bool // an event will call runReady
+	readings  int  // of the wall clock
 }
 
 type workerTask struct {
@@ -38,9 +39,14 @@ func newTaskRunner(w *world) *taskRunner {
 }
 
 func (r *taskRunner) Now() time.Time       { return r.w.now }
-func (r *taskRunner) WallClock() time.Time { return r.w.wallClock() }
 func (r *taskRunner) Random(n int64) int64 { return r.random.Int64N(n) }
 func (r *taskRunner) NewTicket() string    { return fmt.Sprint("ticket", r.w.nextSerial()) }
+
+// WallClock never returns a time twice, like a real clock. Copies with the same time count as being of one instant.
+func (r *taskRunner) WallClock() time.Time {
+	r.readings++
+	return r.w.wallClock().Add(time.Duration(r.readings))
+}
 
 func (r *taskRunner) Go(task func()) {
 	t := &workerTask{isReady: func() bool { return true }}
