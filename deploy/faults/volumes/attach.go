@@ -48,7 +48,7 @@ func (t *trial) attachWhileCutOff(ctx context.Context) error {
 	if err == nil && !warned {
 		err = fmt.Errorf("the attachment has not warned that %s may still run on %s", i, m.Name)
 	}
-	if err := errors.Join(err, repair()); err != nil {
+	if err := errors.Join(err, testbed.Pause(ctx, t.upTo(4*time.Second)), repair()); err != nil {
 		return err
 	}
 	return t.attachRetained(ctx, i, standby.InstanceID, warned)
@@ -62,7 +62,8 @@ func (t *trial) attach(ctx context.Context, i instance, id string) (warned bool,
 	err = retry(ctx, func() error {
 		out, err := t.console.runCombined(ctx, t.console.daemon.Muster, "volume", "recover", id, "--index", index)
 		logf("muster volume recover %s --index %s: %q, %v", id, index, out, err)
-		warned = warned || strings.Contains(out, oldTaskWarning) // an attempt can fail after it has started the move
+		// A failed attempt may have started the move, and lost the response with the warning.
+		warned = warned || err != nil || strings.Contains(out, oldTaskWarning)
 		return err
 	})
 	if err := errors.Join(err, t.awaitMove(ctx, i)); err != nil {
