@@ -169,6 +169,7 @@ func (s *Server) runLocalPass(ctx context.Context, c *call, p *snapshot, target 
 	var index mirror.Index
 	defer index.Clear()
 	source := s.newSource(c, &index, filepath.Dir(p.record.Directories[0]))
+	source.EmptyTarget = true
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		_ = source.Serve(ctx, far, func() (time.Duration, error) { // the target gets the error

@@ -60,10 +60,17 @@ func (d *metadataDigest) add(e tree.Entry) {
 }
 
 func (r *round) run(ctx context.Context, root *os.File) error {
-	if err := tree.Walk(ctx, root, func(found *tree.WalkEntry) error {
+	visit := func(found *tree.WalkEntry) error {
 		err := r.visit(ctx, found)
 		return cmp.Or(err, r.err, r.old.err)
-	}); err != nil {
+	}
+	visitIfUnchanged := func(found *tree.WalkEntry) (bool, error) {
+		if !r.completeFromIndex(found) {
+			return false, nil
+		}
+		return true, visit(found)
+	}
+	if err := tree.WalkWithShortcut(ctx, root, visitIfUnchanged, visit); err != nil {
 		return err
 	}
 	for r.old.valid {
@@ -126,13 +133,35 @@ func (r *round) remove(at string) {
 	}
 }
 
-// takeEntry advances the index past an entry. It returns nil if the copy has no such entry of the same type.
-func (r *round) takeEntry(e *tree.Entry) (old *tree.Entry, _ stamp, _ error) {
-	at := key{e.Path, entryChunk}
+// seek advances the index to an entry, and reports whether the copy has one at that path.
+func (r *round) seek(entryPath string) bool {
+	at := key{entryPath, entryChunk}
 	for r.old.valid && r.old.compare(at) < 0 {
 		r.dropRecord()
 	}
-	if !r.old.valid || r.old.key != at {
+	return r.old.valid && r.old.key == at
+}
+
+// completeFromIndex gives a file its indexed extended attributes, and reports whether its stamp proves it unchanged.
+// Setting an attribute changes the stamp too. visit then has no need to open the file.
+func (r *round) completeFromIndex(found *tree.WalkEntry) (unchanged bool) {
+	if !r.seek(found.Path) {
+		return false
+	}
+	old, oldStamp, err := decodeEntryRecord(r.old.value)
+	if err != nil || oldStamp != stampOf(found) { // takeEntry reports the error
+		return false
+	}
+	found.Xattrs = old.Xattrs
+	return old.Equal(&found.Entry)
+}
+
+// stampOf returns the zero value for a hard link, which its directory's stamp covers.
+func stampOf(found *tree.WalkEntry) stamp { return stamp{int64(found.Inode), found.Changed} }
+
+// takeEntry advances the index past an entry. It returns nil if the copy has no such entry of the same type.
+func (r *round) takeEntry(e *tree.Entry) (old *tree.Entry, _ stamp, _ error) {
+	if !r.seek(e.Path) {
 		return nil, stamp{}, nil
 	}
 	old, s, err := decodeEntryRecord(r.old.value)
@@ -153,7 +182,7 @@ func (r *round) visit(ctx context.Context, found *tree.WalkEntry) error {
 	r.moveTo(found.Path)
 	r.open = append(r.open, openEntry{Entry: found.Entry})
 	same := old != nil && old.Equal(&found.Entry) && !r.recreated[found.Link]
-	now := stamp{int64(found.Inode), found.Changed} // zero for a hard link, which its directory's stamp covers
+	now := stampOf(found)
 	if same && now == oldStamp {
 		r.content += r.keepChunks(found.Path)
 		return nil

@@ -60,6 +60,8 @@ type Source struct {
 	Scratch Scratch
 	// Clones has a directory on the file system of each tree, for clones of its files. It may be nil.
 	Clones []Scratch
+	// EmptyTarget is set if the target's replicas are known to be empty, so that their index needs no allowance.
+	EmptyTarget bool
 
 	in        *frameReader
 	out       *frameWriter
@@ -113,11 +115,16 @@ func (s *Source) loadIndex(ctx context.Context, r request) error {
 	*s.Index = Index{trees: make([]layers, len(s.Roots)), versions: map[string][]int{}}
 	usage, budget := make([]int64, len(s.Roots)), int64(indexSlack)
 	for n, root := range s.Roots {
-		if err := tree.Walk(ctx, root, func(found *tree.WalkEntry) error {
+		add := func(found *tree.WalkEntry) error {
 			usage[n] += min(found.Allocated, found.Size)
 			budget += 2 * costOf(&found.Entry)
 			return nil
-		}); err != nil {
+		}
+		var shortcut tree.Shortcut // omits the cost of extended attributes
+		if s.EmptyTarget {
+			shortcut = func(found *tree.WalkEntry) (bool, error) { return true, add(found) }
+		}
+		if err := tree.WalkWithShortcut(ctx, root, shortcut, add); err != nil {
 			return err
 		}
 		budget += hashAllowance(usage[n])

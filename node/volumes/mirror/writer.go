@@ -74,20 +74,21 @@ func (w *writer) make(e *tree.Entry) (err error) {
 	if err := w.Admit(e); err != nil {
 		return err
 	}
-	if err := w.tree.Create(e); err != nil {
-		return err
-	}
-	switch e.Type() {
-	case unix.S_IFDIR:
-		w.directories[e.Path] = e
-		return nil
-	case unix.S_IFREG:
-		if w.content, err = w.tree.Open(e.Path); err != nil {
+	if e.Type() == unix.S_IFREG {
+		if w.content, err = w.tree.CreateFile(e); err != nil {
 			return err
 		}
 		w.entry, w.unflushed = e, 0
 		w.markUnsynced(e.Path)
 		return w.content.Truncate(e.Size)
+	}
+
+	if err := w.tree.Create(e); err != nil {
+		return err
+	}
+	if e.Type() == unix.S_IFDIR {
+		w.directories[e.Path] = e
+		return nil
 	}
 	w.markUnsynced(e.Path)
 	_, err = w.tree.SetMetadata(e)

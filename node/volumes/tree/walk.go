@@ -60,13 +60,23 @@ func pathError(operation, path string, err error) error {
 // Walk calls visit for the open directory root and everything below it. It visits a directory before its entries, and
 // the entries in the order of their names. It skips entries that vanish during the walk.
 func Walk(ctx context.Context, root *os.File, visit func(*WalkEntry) error) error {
-	w := walker{visit: visit, links: map[[2]uint64]string{}}
+	return WalkWithShortcut(ctx, root, nil, visit)
+}
+
+// A Shortcut gets a regular file with one name before the walk opens it. The entry lacks its extended attributes, and
+// cannot be opened. If the Shortcut has handled the file, it is not visited, and costs one system call instead of four.
+type Shortcut func(*WalkEntry) (handled bool, err error)
+
+// WalkWithShortcut is like Walk for callers that need only the status of most files. shortcut may be nil.
+func WalkWithShortcut(ctx context.Context, root *os.File, shortcut Shortcut, visit func(*WalkEntry) error) error {
+	w := walker{shortcut: shortcut, visit: visit, links: map[[2]uint64]string{}}
 	return w.walk(ctx, int(root.Fd()), ".", Root, 0)
 }
 
 type walker struct {
-	visit func(*WalkEntry) error
-	links map[[2]uint64]string // the first path of each file that has several names, by device and inode
+	shortcut Shortcut
+	visit    func(*WalkEntry) error
+	links    map[[2]uint64]string // the first path of each file that has several names, by device and inode
 }
 
 func (w *walker) walk(ctx context.Context, dir int, name, at string, depth int) error {
@@ -76,6 +86,10 @@ func (w *walker) walk(ctx context.Context, dir int, name, at string, depth int) 
 	if depth > maxDepth {
 		return pathError("read", at, fmt.Errorf("directories are nested more than %d levels deep", maxDepth))
 	}
+	if handled, err := w.tryShortcut(dir, name, at); handled || err != nil {
+		return err
+	}
+
 	fd, err := unix.Openat(dir, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	var f *WalkEntry
 	if err == nil {
@@ -103,6 +117,32 @@ func (w *walker) walk(ctx context.Context, dir int, name, at string, depth int) 
 	return nil
 }
 
+func (w *walker) tryShortcut(dir int, name, at string) (handled bool, _ error) {
+	if w.shortcut == nil {
+		return false, nil
+	}
+	var st unix.Stat_t
+	err := unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW)
+	if err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || st.Nlink != 1 { // opening the entry reports the error
+		return false, nil
+	}
+	return w.shortcut(entryOf(&st, at, -1))
+}
+
+// entryOf returns what the status of an entry tells about it.
+func entryOf(st *unix.Stat_t, at string, fd int) *WalkEntry {
+	f := &WalkEntry{Inode: st.Ino, Changed: timeOf(st.Ctim), Allocated: st.Blocks * 512, fd: fd, Entry: Entry{
+		Path: at, Mode: st.Mode, UID: st.Uid, GID: st.Gid, Modified: timeOf(st.Mtim), Accessed: timeOf(st.Atim),
+	}}
+	switch f.Type() {
+	case unix.S_IFREG:
+		f.Size = st.Size
+	case unix.S_IFCHR, unix.S_IFBLK:
+		f.Device = st.Rdev
+	}
+	return f
+}
+
 func (w *walker) examine(dir, fd int, name, at string) (*WalkEntry, error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
@@ -113,15 +153,8 @@ func (w *walker) examine(dir, fd int, name, at string) (*WalkEntry, error) {
 	if first, seen := w.links[inode]; linked && seen {
 		return &WalkEntry{Entry: Entry{Path: at, Link: first}}, nil
 	}
-	f := &WalkEntry{Inode: st.Ino, Changed: timeOf(st.Ctim), Allocated: st.Blocks * 512, fd: fd, Entry: Entry{
-		Path: at, Mode: st.Mode, UID: st.Uid, GID: st.Gid, Modified: timeOf(st.Mtim), Accessed: timeOf(st.Atim),
-	}}
-	switch f.Type() {
-	case unix.S_IFREG:
-		f.Size = st.Size
-	case unix.S_IFCHR, unix.S_IFBLK:
-		f.Device = st.Rdev
-	case unix.S_IFLNK:
+	f := entryOf(&st, at, fd)
+	if f.Type() == unix.S_IFLNK {
 		target := make([]byte, unix.PathMax)
 		n, err := unix.Readlinkat(fd, "", target)
 		if err != nil {
@@ -154,9 +187,10 @@ func list(dir int) ([]string, error) {
 
 // Usage returns the disk space that the files in a tree occupy, in bytes.
 func Usage(ctx context.Context, root *os.File) (bytes int64, err error) {
-	err = Walk(ctx, root, func(f *WalkEntry) error {
+	add := func(f *WalkEntry) error {
 		bytes += min(f.Allocated, f.Size)
 		return nil
-	})
+	}
+	err = WalkWithShortcut(ctx, root, func(f *WalkEntry) (bool, error) { return true, add(f) }, add)
 	return bytes, err
 }

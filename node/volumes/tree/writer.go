@@ -89,6 +89,25 @@ func (w Writer) Create(e *Entry) error {
 	})
 }
 
+// CreateFile is Create followed by Open, for a regular file. It takes fewer system calls if the file is new.
+func (w Writer) CreateFile(e *Entry) (f *os.File, err error) {
+	err = w.in("create", e.Path, func(dir int, name string) error {
+		fd, err := unix.Openat(dir, name, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600) // follows no link
+		if err == nil {
+			f = os.NewFile(uintptr(fd), e.Path)
+		}
+		return err
+	})
+	if !errors.Is(err, unix.EEXIST) {
+		return f, err
+	}
+
+	if err := w.Create(e); err != nil {
+		return nil, err
+	}
+	return w.Open(e.Path)
+}
+
 // Open opens a regular file for writing and reading back.
 func (w Writer) Open(at string) (f *os.File, err error) {
 	err = w.in("open", at, func(dir int, name string) error {

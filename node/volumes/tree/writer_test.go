@@ -28,6 +28,12 @@ func TestWriterStaysInsideItsTree(t *testing.T) {
 		}
 		_, err := w.SetMetadata(file)
 		t.Log(errors.Join(err, w.Create(&Entry{Path: "hard", Link: path}), w.Create(file), w.Remove(path)))
+		if err := os.Symlink(outside, filepath.Join(inside, "link")); err != nil && !errors.Is(err, os.ErrExist) {
+			t.Fatal(err)
+		}
+		if f, err := w.CreateFile(file); err == nil {
+			t.Log(errors.Join(f.Chmod(0o777), f.Close()))
+		}
 		var st unix.Stat_t
 		if err := unix.Lstat(outside, &st); err != nil || st.Mode&0o777 != 0o600 || st.Nlink != 1 {
 			t.Fatalf("%q has changed a file outside the tree: %+v, %v", path, st, err)
