@@ -102,7 +102,7 @@ func TestShopRestoresAVolumeThatReservesMostOfItsDisk(t *testing.T) {
 	l.reject("failed", "volume", "restore", "till", file)
 	e2e.ExpectStart(t, l.shared, "till", 1, true)
 	e2e.Await(t, "the disk space", func() bool { return len(l.volumes("wiping")) == 0 })
-	l.run("volume", "rm", l.awaitVolumes(1, "trashed")[0].Entry, "--erase") // the partly extracted data
+	l.awaitVolumes(0, "trashed") // the partly extracted data was erased
 
 	e2e.NoError(t, os.WriteFile(filepath.Join(dir, "id"), []byte("imported\n"), 0o644))
 	e2e.NoError(t, exec.Command("tar", "-C", dir, "-czf", file, ".").Run())
