@@ -18,7 +18,7 @@ func (w *world) checksKnownDefects() bool { return w.scenario.has("known-defects
 
 // avoidsWipe reports whether the users of a lost group volume might not start after its wipe.
 func (w *world) avoidsWipe(v services.VolumeSet) bool {
-	perNode := w.scenario.has("per-node")
+	perNode := w.hasDataPerNode()
 	hasLeft := func(n *node) bool {
 		_, recorded := n.groups.installed[keyOf(v.Volumes[0].ID)]
 		return recorded && (n.name == v.Host || !perNode)
@@ -31,6 +31,20 @@ func (w *world) avoidsWipe(v services.VolumeSet) bool {
 	return mayFail && !w.checksKnownDefects()
 }
 
+// mayExpectUncreatedVolume reports whether a global service has yet to write to its group volume on some node.
+func (w *world) mayExpectUncreatedVolume(service string) bool {
+	processes := w.processesOf(service)
+	if w.checksKnownDefects() || !w.hasDataPerNode() || len(processes) == 0 {
+		return false
+	}
+	for _, key := range processes[0].groupMounts() {
+		if slices.ContainsFunc(w.nodes, func(n *node) bool { return w.groupLine(key, n.name).head == 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
 // avoidKnownDefects removes steps from a history with the volumes of a scope.
 func (s scope) avoidKnownDefects(sc scenario) scenario {
 	if *knownDefects || len(s.groups) == 0 {
@@ -39,8 +53,9 @@ func (s scope) avoidKnownDefects(sc scenario) scenario {
 	isRewind := slices.ContainsFunc(sc.steps, func(st step) bool { return st.op == "rewind" })
 
 	var steps []step
-	restored := false
+	saved, restored := false, false
 	for _, st := range sc.steps {
+		saved = saved || st.op == "snapshot"
 		restored = restored || st.op == "recover" || st.op == "rewind"
 		if st.op == "unmount" || (st.op == "partition" && isRewind) || (st.op == "attach-copy" && restored) {
 			continue
@@ -48,10 +63,14 @@ func (s scope) avoidKnownDefects(sc scenario) scenario {
 		if s.perNode && strings.HasSuffix(st.op, "-volume") && st.args[0] == "/shop/web" {
 			st.args = []string{"/shop/db", st.args[1]}
 		}
-		if isRewind {
+		if saved {
 			st.body = strings.ReplaceAll(st.body, `"onLoss":"restore",`, "")
 		}
+
 		steps = append(steps, st)
+		if st.op == "run" && !saved {
+			steps = append(steps, parseStep("wait 2s"))
+		}
 	}
 	sc.steps = steps
 	return sc

@@ -165,6 +165,9 @@ func (w *world) waiveMachine(agent string) {
 			w.waiveIndex(v.Service, v.Index)
 		}
 	}
+	if services.Recovering(w.registry) {
+		w.waiveUnknownGroupVolumes()
+	}
 	peer := w.peers[agent]
 	w.waive(func(s slot, l *line) bool {
 		a := w.scheduler().App(s.service)

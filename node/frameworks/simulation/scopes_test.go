@@ -95,9 +95,6 @@ func (s scope) apply(sc scenario) scenario {
 	if isProject && !s.isShared() {
 		sc.settings = slices.DeleteFunc(sc.settings, func(setting string) bool { return setting == "project" })
 	}
-	if s.perNode {
-		sc.settings = append(sc.settings, "per-node")
-	}
 
 	var steps []step
 	for _, st := range sc.steps {
@@ -162,6 +159,14 @@ func (s scope) rewrite(st step, isProject bool) string {
 	return string(must(json.Marshal(app)))
 }
 
+// hasDataPerNode reports whether the scenario has a global user of group volumes. All of its group volumes then have
+// separate data on each node.
+func (w *world) hasDataPerNode() bool {
+	return slices.ContainsFunc(w.scenario.steps, func(st step) bool {
+		return strings.Contains(st.body, `"mode":"global"`) && strings.Contains(st.body, `"groupVolume"`)
+	})
+}
+
 // groupLine returns the line of the group volume that tasks on a host mount by a key. If the volume has data per node,
 // each host has its own.
 func (w *world) groupLine(key, host string) *groupLine {
@@ -171,13 +176,14 @@ func (w *world) groupLine(key, host string) *groupLine {
 }
 
 func (w *world) groupLineKey(key, host string) string {
-	if w.scenario.has("per-node") {
+	if w.hasDataPerNode() {
 		return key + "@" + host
 	}
 	return key
 }
 
-// waiveUnknownGroupVolumes exempts the data that no recovered leader can know of. It is called after a recovery.
+// waiveUnknownGroupVolumes exempts the data that no recovered leader can know of. It is called after a recovery,
+// and when a node is declared gone during one.
 func (w *world) waiveUnknownGroupVolumes() {
 	for _, l := range w.groupLines {
 		isKnown := func(a *registry.Agent) bool {
@@ -235,7 +241,7 @@ func (w *world) awaitsFile(service string) bool {
 // separatedVolumes returns two live volumes that a service needs on one node, if they are on different ones. A request
 // for a single volume can cause that. The second is a group volume.
 func (w *world) separatedVolumes(service string) []services.VolumeSet {
-	if w.oracle == nil || w.scenario.has("per-node") {
+	if w.oracle == nil || w.hasDataPerNode() {
 		return nil
 	}
 	ids := w.volumeIDsOf(service)
