@@ -61,6 +61,10 @@ func (c *volumeCall) dispatch() error {
 	if c.Operation == wire.Arrange {
 		return c.serveArrange()
 	}
+	// The worker relays a backup if the target has failed to list it. Its next attempt asks the target again.
+	if c.Operation == wire.Fetch || (c.Operation == wire.Restore && c.Store == nil) {
+		return errNoUploads
+	}
 
 	c.arrived, c.incarnation = c.w.now, c.node.incarnation
 	if err := c.openVolumes(); err != nil {
