@@ -199,7 +199,7 @@ var mayImport = map[string][]string{
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/lib/durable", "offers/registry"},
 	"node/network/ingress/proxy":         {"node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
 
-	"node/volumes":                   {"node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation"},
+	"node/volumes":                   {"node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation", "offers/acl"}, // the last import is only for tests
 	"node/volumes/tree":              {},
 	"node/volumes/backups":           {},
 	"node/volumes/encryption":        {"offers/mesos"},
@@ -253,21 +253,26 @@ var mayImport = map[string][]string{
 	"node/fleet/trial":     {"isolate/lib/durable", "isolate/isolatetest"},
 	"node/lib/hugepages":   {},
 
-	"node/frameworks/apierror":          {"node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/services"},
-	"node/frameworks/builtin":           {"node/users", "node/apitypes", "node/replacement", "offers/extension/tasklabel", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
-	"node/frameworks/definition":        {"offers/acl/mask", "offers/extension/tasklabel", "offers/extension/generation", "offers/tenant", "offers/extension/composelabel", "offers/extension/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
-	"node/frameworks/reach":             {"node/frameworks/definition", "node/frameworks/placement", "offers/mesos", "offers/extension/pool"},
-	"node/frameworks/gatetest":          {"offers/registry/gate"},
-	"node/frameworks/document":          {"node/lib/elements", "node/frameworks/definition", "offers/mesos"},
-	"node/frameworks/placement":         {"offers/extension/fitness", "offers/extension/nodearch", "offers/core/reclaim", "offers/extension/composelabel", "offers/extension/device", "offers/extension/tasklabel", "offers/extension/nodestate", "node/netmap/exposed", "offers/extension/pool", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/extension/generation", "offers/tenant"},
-	"node/frameworks/runner":            {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
-	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":          {"offers/extension/fitness", "offers/extension/nodearch", "offers/extension/device", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/extension/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/extension/generation", "offers/tenant"},
-	"node/frameworks/storage/restore":   {"node/frameworks/definition", "node/frameworks/placement", "node/frameworks/services", "node/volumes/backups"},
-	"node/frameworks/services/marathon": {"node/frameworks/storage/restore", "offers/extension/composelabel", "node/volumes/archive", "node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/extension/tasklabel", "node/lib/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
-	"node/frameworks/jobs":              {"offers/extension/tasklabel", "offers/extension/nodearch", "offers/extension/composelabel", "node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/tenant"},
-	"node/frameworks/kubernetes":        {"offers/extension/fitness", "offers/extension/nodearch", "offers/tenant", "offers/claim", "offers/extension/pool", "node/frameworks/runner/driver", "offers/acl", "offers/extension/generation", "offers/mesos", "offers/extension/privilege", "offers/registry", "offers/resource"},
-	"node/frameworks/storage/transfer":  {"node/volumes/archive", "node/volumes/encryption", "node/frameworks/services/protection", "offers/extension/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/extension/pool", "node/lib/elements"},
+	"node/frameworks/apierror":           {"node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/services"},
+	"node/frameworks/builtin":            {"node/users", "node/apitypes", "node/replacement", "offers/extension/tasklabel", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
+	"node/frameworks/definition":         {"offers/acl/mask", "offers/extension/tasklabel", "offers/extension/generation", "offers/tenant", "offers/extension/composelabel", "offers/extension/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
+	"node/frameworks/reach":              {"node/frameworks/definition", "node/frameworks/placement", "offers/mesos", "offers/extension/pool"},
+	"node/frameworks/gatetest":           {"offers/registry/gate"},
+	"node/frameworks/document":           {"node/lib/elements", "node/frameworks/definition", "offers/mesos"},
+	"node/frameworks/placement":          {"offers/extension/fitness", "offers/extension/nodearch", "offers/core/reclaim", "offers/extension/composelabel", "offers/extension/device", "offers/extension/tasklabel", "offers/extension/nodestate", "node/netmap/exposed", "offers/extension/pool", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/extension/generation", "offers/tenant"},
+	"node/frameworks/runner":             {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
+	"node/frameworks/runner/driver":      {"offers/lib/timers", "offers/acl", "offers/mesos", "offers/registry"},
+	"node/frameworks/services":           {"node/frameworks/agents", "node/frameworks/instance", "node/frameworks/recovery", "node/frameworks/storage", "offers/extension/fitness", "offers/extension/nodearch", "offers/extension/device", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/extension/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/extension/generation", "offers/tenant"},
+	"node/frameworks/agents":             {"node/frameworks/definition", "node/frameworks/placement", "offers/registry"},
+	"node/frameworks/instance":           {"node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/extension/tasklabel", "offers/mesos", "offers/tenant"},
+	"node/frameworks/recovery":           {"node/frameworks/instance", "node/frameworks/placement", "node/volumes/backups", "offers/extension/tasklabel", "offers/mesos"},
+	"node/frameworks/storage":            {"node/frameworks/agents", "node/frameworks/definition", "node/frameworks/gatetest", "node/frameworks/instance", "node/frameworks/placement", "node/frameworks/recovery", "node/frameworks/runner/driver", "node/secrets/catalog", "node/volumes/backups", "offers/extension/composelabel", "offers/extension/generation", "offers/extension/pool", "offers/lib/timers", "offers/mesos", "offers/registry", "offers/resource", "offers/tenant"},
+	"node/frameworks/storage/protection": {"node/frameworks/definition", "node/frameworks/placement", "node/volumes/backups"},
+	"node/frameworks/storage/restore":    {"node/frameworks/definition", "node/frameworks/placement", "node/frameworks/storage/protection", "node/volumes/backups"},
+	"node/frameworks/services/marathon":  {"node/frameworks/recovery", "node/frameworks/storage", "offers/extension/composelabel", "node/volumes/archive", "node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/extension/tasklabel", "node/lib/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
+	"node/frameworks/jobs":               {"offers/extension/tasklabel", "offers/extension/nodearch", "offers/extension/composelabel", "node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/tenant"},
+	"node/frameworks/kubernetes":         {"offers/extension/fitness", "offers/extension/nodearch", "offers/tenant", "offers/claim", "offers/extension/pool", "node/frameworks/runner/driver", "offers/acl", "offers/extension/generation", "offers/mesos", "offers/extension/privilege", "offers/registry", "offers/resource"},
+	"node/frameworks/storage/transfer":   {"node/volumes/archive", "node/volumes/encryption", "node/frameworks/storage/protection", "offers/extension/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/extension/pool", "node/lib/elements"}, // services is only for tests
 
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
 	"node/frameworks/kubernetes/controller": {"node/apitypes", "node/netmap", "offers/resource", "offers/tenant", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
@@ -327,9 +332,9 @@ var pureFolders = []string{
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object", "offers/tenant",
 	"node/frameworks/kubernetes/networkpolicy", "node/fleet/selector", "node/fleet/waves", "node/fleet/profile", "node/frameworks/reach", "node/netmap/mapdelay",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
-	"telemetry/workload", "node/frameworks/services/instance", "node/frameworks/services/recovery",
-	"node/frameworks/services/protection", "node/netmap/dnsname", "node/problems/tolerance",
-	"node/frameworks/storage/restore",
+	"telemetry/workload", "node/frameworks/instance", "node/frameworks/recovery",
+	"node/frameworks/storage/protection", "node/netmap/dnsname", "node/problems/tolerance",
+	"node/frameworks/storage", "node/frameworks/storage/restore", "node/frameworks/agents",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.
@@ -472,6 +477,25 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 				t.Errorf("%s imports %s, but %s may import only %v", s.file, i, rule, mayImport[rule])
 			}
 		}
+	}
+}
+
+// Volumes outlive their users, and services and jobs share them. Tests may load a catalog through a scheduler.
+func TestStorageImportsNoScheduler(t *testing.T) {
+	checked := 0
+	for _, s := range sources(t) {
+		if !below(s.dir, "node/frameworks/storage") || s.test {
+			continue
+		}
+		checked++
+		for _, i := range s.imports {
+			if below(i, "muster/node/frameworks/services") || below(i, "muster/node/frameworks/jobs") {
+				t.Errorf("%s imports %s, but storage must not depend on a scheduler", s.file, i)
+			}
+		}
+	}
+	if checked == 0 {
+		t.Error("no source files found in node/frameworks/storage")
 	}
 }
 

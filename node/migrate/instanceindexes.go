@@ -10,7 +10,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 	"muster/offers/registry"
 )
 

@@ -17,6 +17,7 @@ import (
 	"muster/consensus"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -86,7 +87,7 @@ func TestServicesOfEarlierReleasesKeepRunning(t *testing.T) {
 
 			after := decodeEntries[storedInstance](state.Entries(servicesStore), "instance/")
 			maps.DeleteFunc(after, func(_ string, i storedInstance) bool { // the leader has adopted the group volumes
-				return services.GroupVolumePath(i.Service) != ""
+				return storage.GroupVolumePath(i.Service) != ""
 			})
 			unchanged := func(a, b storedInstance) bool {
 				return a.Config == b.Config && a.Dormant == b.Dormant && b.hasIndex()

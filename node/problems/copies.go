@@ -2,7 +2,7 @@ package problems
 
 import "time"
 
-// UnreadyCopy is a standby copy from which a recovery would not work. See services.Readiness.
+// UnreadyCopy is a standby copy from which a recovery would not work. See storage.Readiness.
 type UnreadyCopy struct {
 	Service, ID      string
 	Index            int

@@ -8,7 +8,7 @@ import (
 	"al.essio.dev/pkg/shellescape"
 )
 
-// Standby is the state of an instance's standby copy. See services.StandbyStatus.
+// Standby is the state of an instance's standby copy. See storage.StandbyStatus.
 type Standby struct {
 	Service, Instance string
 	Index             int

@@ -10,8 +10,8 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
 
@@ -64,7 +64,7 @@ func agentOfVolumes(
 	}
 	var ids []string
 	for _, v := range volumes {
-		if v.Index == nil || v.State == services.Lost || !hasHost(m, v.Host) || slices.Contains(ids, v.AgentID) ||
+		if v.Index == nil || v.State == storage.Lost || !hasHost(m, v.Host) || slices.Contains(ids, v.AgentID) ||
 			slices.ContainsFunc(members, func(other apitypes.MemberInfo) bool { return other.AgentID == v.AgentID }) {
 			continue
 		}

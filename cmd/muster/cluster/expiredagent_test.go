@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"muster/node/apitypes"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 func TestAgentWithoutRecordIsFoundOnlyIfUnambiguous(t *testing.T) {
@@ -14,21 +14,21 @@ func TestAgentWithoutRecordIsFoundOnlyIfUnambiguous(t *testing.T) {
 	on := func(agent, host, state string) marathon.VolumeSet {
 		return marathon.VolumeSet{AgentID: agent, Host: host, State: state, Index: new(0)}
 	}
-	shop, old := apitypes.MemberInfo{Peer: "p", Name: "shop"}, on("old", "shop", services.Waiting)
+	shop, old := apitypes.MemberInfo{Peer: "p", Name: "shop"}, on("old", "shop", storage.Waiting)
 	for name, c := range map[string]struct {
 		volumes volumes
 		others  members
 		want    string
 		fails   bool
 	}{
-		"two volumes":  {volumes: volumes{old, on("old", "shop", services.Spare)}, want: "old"},
-		"other host":   {volumes: volumes{on("old", "office", services.Waiting)}},
-		"already gone": {volumes: volumes{on("old", "shop", services.Lost)}},
+		"two volumes":  {volumes: volumes{old, on("old", "shop", storage.Spare)}, want: "old"},
+		"other host":   {volumes: volumes{on("old", "office", storage.Waiting)}},
+		"already gone": {volumes: volumes{on("old", "shop", storage.Lost)}},
 		"replacement has joined": {
-			volumes: volumes{old, on("new", "shop", services.InUse)},
+			volumes: volumes{old, on("new", "shop", storage.InUse)},
 			others:  members{{Peer: "q", Hostname: "shop", AgentID: "new"}}, want: "old",
 		},
-		"two agents":  {volumes: volumes{old, on("older", "shop", services.Waiting)}, fails: true},
+		"two agents":  {volumes: volumes{old, on("older", "shop", storage.Waiting)}, fails: true},
 		"two members": {volumes: volumes{old}, others: members{{Peer: "q", Name: "shop"}}, fails: true},
 	} {
 		got, err := agentOfVolumes(c.volumes, append(c.others, shop), shop)

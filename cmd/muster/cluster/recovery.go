@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/fleet/outage"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
 )
 
@@ -76,7 +77,7 @@ func releaseOutage(c *cobra.Command, nodes *client.Client) error {
 func resolveCommand(verb, short string) *cobra.Command {
 	return cli.Command(verb+" ID", short, cli.ExactlyOneArg("ID"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			var d services.Difference
+			var d recovery.Difference
 			path := services.RecoveryPath + "/" + url.PathEscape(args[0]) + "/" + verb
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &d); err != nil {
 				return err

@@ -10,8 +10,8 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // warnAboutVolumes prints a warning for each service instance that has persistent volumes on an agent. It is called
@@ -32,7 +32,7 @@ func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, 
 }
 
 func volumeWarning(v marathon.VolumeSet, permanent bool) string {
-	if v.Index == nil || v.State == services.Spare && !permanent {
+	if v.Index == nil || v.State == storage.Spare && !permanent {
 		return ""
 	}
 	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
-	"muster/node/frameworks/services"
+	clusterstorage "muster/node/frameworks/storage"
 )
 
 // stopEffects describes for cli.Approve what stopping the services and jobs affects.
@@ -80,7 +80,7 @@ func approveDown(c *cobra.Command, nodes *client.Client, project string, d *depl
 				effects = append(effects, volumeclient.DeletionEffect(c, "the "+v.Source().String()))
 			}
 			if reasons[v] == "" && v.Service == "" {
-				owners = append(owners, services.GroupVolumeID(stored.group, v.Path))
+				owners = append(owners, clusterstorage.GroupVolumeID(stored.group, v.Path))
 			}
 		}
 		keeps := stored.keptServices(d, state, *deletion, reasons)

@@ -18,8 +18,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	clusterstorage "muster/node/frameworks/storage"
 )
 
 // inventory holds a project's volumes, as its record, the scheduler and the nodes list them.
@@ -135,7 +135,7 @@ func (i *inventory) groupDisks() (disks []storage.Disk) {
 }
 
 func (i *inventory) persistentDisks(set marathon.VolumeSet) (disks []storage.Disk) {
-	if slices.Contains([]string{services.Wiping, services.Orphaned, services.Retained, services.Standby}, set.State) {
+	if slices.Contains([]string{clusterstorage.Wiping, clusterstorage.Orphaned, clusterstorage.Retained, clusterstorage.Standby}, set.State) {
 		return nil
 	}
 	for _, local := range set.Volumes {
@@ -144,7 +144,7 @@ func (i *inventory) persistentDisks(set marathon.VolumeSet) (disks []storage.Dis
 		}
 		d := storage.Disk{Service: set.ServiceID, ID: local.ID, Node: set.Host}
 		switch node, v := i.find(d, ""); {
-		case set.State == services.Incoming:
+		case set.State == clusterstorage.Incoming:
 			d.Err = fmt.Errorf("%s is being moved or restored", set.ServiceID)
 		case node == "" && slices.ContainsFunc(i.listed.Nodes, func(n apitypes.NodeVolumes) bool {
 			return n.Host == set.Host && n.Problems == nil

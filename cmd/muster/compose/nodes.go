@@ -20,8 +20,8 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	clusterstorage "muster/node/frameworks/storage"
 )
 
 const (
@@ -253,7 +253,7 @@ func hostPathsOf(units []*translate.Unit) (paths []string) {
 // hasUndeletedVolume reports whether a node has a persistent volume that one of the units adopts when it is created.
 func (u *update) hasUndeletedVolume(t target, units []*translate.Unit) bool {
 	return slices.ContainsFunc(u.inventory.sets, func(set marathon.VolumeSet) bool {
-		return set.State == services.Orphaned && set.Host == t.properties.Host &&
+		return set.State == clusterstorage.Orphaned && set.Host == t.properties.Host &&
 			slices.ContainsFunc(units, func(unit *translate.Unit) bool { return unit.ID == set.ServiceID })
 	})
 }
@@ -322,7 +322,7 @@ func usesVolumes(unit *translate.Unit, set marathon.VolumeSet) bool {
 		return false
 	}
 	instances, err := strconv.Atoi(fmt.Sprint(unit.Definition["instances"])) // fails if the count is not fixed
-	return set.State != services.Spare || err != nil || *set.Index < max(instances, 1)
+	return set.State != clusterstorage.Spare || err != nil || *set.Index < max(instances, 1)
 }
 
 // hostsWithHostPaths returns the nodes on which the units have used their host paths.

@@ -14,8 +14,8 @@ import (
 	"muster/node/fleet/profile"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	clusterstorage "muster/node/frameworks/storage"
 )
 
 func TestServiceStaysWithItsHostPath(t *testing.T) {
@@ -128,7 +128,7 @@ func TestServiceIsPinnedToItsUndeletedVolume(t *testing.T) {
 	u := &update{current: &deployed{}, targets: []target{
 		{properties: &placement.Node{Host: "large"}, freeMem: 2}, {properties: &placement.Node{Host: "small"}, freeMem: 1},
 	}}
-	u.inventory = &inventory{sets: []marathon.VolumeSet{{ServiceID: "/p/db", State: services.Orphaned, Host: "small"}}}
+	u.inventory = &inventory{sets: []marathon.VolumeSet{{ServiceID: "/p/db", State: clusterstorage.Orphaned, Host: "small"}}}
 	if got, err := u.hostFor([]*translate.Unit{{ID: "/p/db"}}); got != "small" {
 		t.Errorf("got node %q and error %v, want the node with the volume", got, err)
 	}
@@ -161,8 +161,8 @@ func TestWorkerCannotAttractServicesByClaimingTheirVolume(t *testing.T) {
 
 func TestUnusedSpareDoesNotBindAProjectToItsNode(t *testing.T) {
 	u := &update{inventory: &inventory{sets: []marathon.VolumeSet{
-		{ServiceID: "/p/db", Index: new(0), State: services.Spare, Host: "a"},
-		{ServiceID: "/p/db", Index: new(1), State: services.Spare, Host: "b"},
+		{ServiceID: "/p/db", Index: new(0), State: clusterstorage.Spare, Host: "a"},
+		{ServiceID: "/p/db", Index: new(1), State: clusterstorage.Spare, Host: "b"},
 	}}}
 	for instances, want := range []int{1, 1, 2} {
 		unit := &translate.Unit{ID: "/p/db", Definition: map[string]any{"instances": float64(instances)}}

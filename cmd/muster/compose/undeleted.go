@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"muster/cmd/muster/compose/storage"
-	"muster/node/frameworks/services"
+	clusterstorage "muster/node/frameworks/storage"
 )
 
 // checkUndeleted fails if a new volume has data in the undeleted persistent volume of a service, and is not going to be
@@ -17,7 +17,7 @@ func (u *update) checkUndeleted() error {
 	}
 	for _, set := range u.inventory.sets {
 		id := set.ServiceID
-		if set.State != services.Orphaned || path.Dir(id) != u.inventory.group || u.current.service(id) != nil {
+		if set.State != clusterstorage.Orphaned || path.Dir(id) != u.inventory.group || u.current.service(id) != nil {
 			continue
 		}
 		var directories []string

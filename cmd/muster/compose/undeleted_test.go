@@ -6,13 +6,13 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/apitypes"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	clusterstorage "muster/node/frameworks/storage"
 )
 
 func TestUndeletedVolumeIsNotReplacedByEmptyOne(t *testing.T) {
 	i := &inventory{group: "/p", sets: []marathon.VolumeSet{
-		{ServiceID: "/p/db", State: services.Orphaned, Host: "a", Volumes: []marathon.LocalVolume{{ID: "1"}}},
+		{ServiceID: "/p/db", State: clusterstorage.Orphaned, Host: "a", Volumes: []marathon.LocalVolume{{ID: "1"}}},
 	}}
 	i.listed.Nodes = []apitypes.NodeVolumes{
 		{Node: "a", Host: "a", Volumes: []apitypes.Volume{{ID: "1", Owner: "/p/db", Directories: []string{"data"}}}},

@@ -18,9 +18,9 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -100,7 +100,7 @@ func getAllCopies(c *cobra.Command, nodes *client.Client, service string) ([]vol
 // copiesOfInstance returns the copies of one instance, and its node. The instance is the one on host, because its
 // volumes can have different indexes. If host is empty or has none, it is the one with the index.
 func copiesOfInstance(all []volumeCopy, index int, host string) ([]volumeCopy, string) {
-	for _, state := range []string{liveCopy, services.Lost, services.Spare} {
+	for _, state := range []string{liveCopy, storage.Lost, storage.Spare} {
 		if at := slices.IndexFunc(all, func(v volumeCopy) bool {
 			return v.State == state && v.Index != nil && (host != "" && v.Node == host || host == "" && *v.Index == index)
 		}); at >= 0 {
@@ -133,7 +133,7 @@ func getGroupCopies(c *cobra.Command, nodes *client.Client, id string) ([]volume
 	}
 	all := mergeCopies(sets, onNodes, stored)
 	for n := range all {
-		all[n].GroupVolume = services.GroupVolumePath(id)
+		all[n].GroupVolume = storage.GroupVolumePath(id)
 	}
 	return all, nil
 }
@@ -168,7 +168,7 @@ func mergeCopies(sets []marathon.VolumeSet, onNodes []volumeclient.Stored, store
 		reported[v.Instance] = append(reported[v.Instance], v)
 	}
 	for _, set := range sets {
-		if set.State != services.Wiping {
+		if set.State != storage.Wiping {
 			all = append(all, copyOfSet(set, reported[set.InstanceID]))
 		}
 		if host := backups.SafeHost(set.Host); set.Index != nil && (set.Live || indexOfHost[host] == nil) {
@@ -209,11 +209,11 @@ func copyOfSet(set marathon.VolumeSet, reported []volumeclient.Stored) volumeCop
 		Ready: set.Ready, Diverged: set.Diverged, Remedy: set.Remedy,
 	}
 	switch set.State {
-	case services.InUse, services.Waiting:
+	case storage.InUse, storage.Waiting:
 		v.State = liveCopy
-	case services.Orphaned:
-		v.State, v.Note = services.Retained, set.State
-	case services.Standby:
+	case storage.Orphaned:
+		v.State, v.Note = storage.Retained, set.State
+	case storage.Standby:
 		if v.Note = volumeclient.DescribeProgress(set.Progress); set.Time.IsZero() {
 			v.Lineage, v.Note = "", "incomplete: "+cmp.Or(v.Note, "waiting for the first pass")
 		} else {
@@ -226,7 +226,7 @@ func copyOfSet(set marathon.VolumeSet, reported []volumeclient.Stored) volumeCop
 	if set.StandbyError != "" {
 		v.Note = "its standby copy is not being updated: " + set.StandbyError
 	}
-	if len(reported) == 0 && set.State != services.Lost && set.GroupVolume == "" {
+	if len(reported) == 0 && set.State != storage.Lost && set.GroupVolume == "" {
 		v.Note = joinNotes("its node has not reported it", v.Note)
 	}
 	for _, part := range reported {
@@ -268,7 +268,7 @@ func lineageOf(parts []volumeclient.Stored) string {
 // compareCopies sorts by index, with each instance's own volumes first, and then the newest.
 func compareCopies(a, b volumeCopy) int {
 	rank := func(v volumeCopy) int {
-		return slices.Index([]string{liveCopy, services.Spare, services.Lost}, v.State)
+		return slices.Index([]string{liveCopy, storage.Spare, storage.Lost}, v.State)
 	}
 	index := func(v volumeCopy) uint { return uint(*cmp.Or(v.Index, new(-1))) }
 	return cmp.Or(

@@ -10,9 +10,9 @@ import (
 
 	"muster/cmd/muster/volumeclient"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -21,12 +21,12 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 		return placement.InstanceID("/db", fmt.Sprintf("%08d-0000-4000-8000-000000000000", n))
 	}
 	sets := []marathon.VolumeSet{
-		{InstanceID: id(0), State: services.Orphaned},
-		{InstanceID: id(1), State: services.Standby, CopyOf: new(1)},
-		{InstanceID: id(2), State: services.Standby, CopyOf: new(0), Time: time.Unix(20, 0)},
-		{InstanceID: id(3), State: services.InUse, Index: new(0), Host: "shop1"},
-		{InstanceID: id(4), State: services.Wiping},
-		{InstanceID: id(5), State: services.Waiting, Index: new(1), Host: "shop2"},
+		{InstanceID: id(0), State: storage.Orphaned},
+		{InstanceID: id(1), State: storage.Standby, CopyOf: new(1)},
+		{InstanceID: id(2), State: storage.Standby, CopyOf: new(0), Time: time.Unix(20, 0)},
+		{InstanceID: id(3), State: storage.InUse, Index: new(0), Host: "shop1"},
+		{InstanceID: id(4), State: storage.Wiping},
+		{InstanceID: id(5), State: storage.Waiting, Index: new(1), Host: "shop2"},
 	}
 	onNodes := make([]volumeclient.Stored, 5)
 	for n := range onNodes {
@@ -68,7 +68,7 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 func TestSpareVolumeDoesNotHideTheInstanceOnItsNode(t *testing.T) {
 	all := []volumeCopy{
 		{Name: "live", Index: new(1), State: liveCopy, Node: "shop2"},
-		{Name: "spare", Index: new(2), State: services.Spare, Node: "shop2"},
+		{Name: "spare", Index: new(2), State: storage.Spare, Node: "shop2"},
 	}
 	for host, index := range map[string]int{"": 1, "shop2": 0} {
 		if got, node := copiesOfInstance(slices.Clone(all), index, host); len(got) != 1 || got[0].Name != "live" ||

@@ -16,9 +16,8 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 // moveFlags are the flags that `service move` and `volume restore` share.
@@ -113,16 +112,16 @@ func (f *moveFlags) finish(
 		switch {
 		case len(all) > 1 && !m.Active():
 			adviseOnCompanions(out, all)
-		case m.Active() && services.GroupVolumePath(m.Service) != "":
+		case m.Active() && storage.GroupVolumePath(m.Service) != "":
 			out.Line("Follow it with `muster service move %s`.", volumeclient.PlainName(m.Service))
 		case m.Active():
 			out.Line("Follow it with `muster service show %s`.", m.Service)
-		case m.Retained != "" && (m.Kind == protection.Recovery || m.Kind == protection.Attachment):
+		case m.Retained != "" && (m.Kind == storage.Recovery || m.Kind == storage.Attachment):
 			out.Line("They may have later writes. Once their node is up, save them with `muster volume backup %s FILE`, "+
-				"or delete them with %s.", services.CopyID(m.Retained), volumeclient.SuggestRemoval(m))
-		case m.Retained != "" && m.Kind == protection.Restore && m.Warning != "": // it may have no counterparts
+				"or delete them with %s.", storage.CopyID(m.Retained), volumeclient.SuggestRemoval(m))
+		case m.Retained != "" && m.Kind == storage.Restore && m.Warning != "": // it may have no counterparts
 			out.Line("Delete the previous volumes with %s, or go back with `muster volume recover %s --single-volume`.",
-				volumeclient.SuggestRemoval(m), services.CopyID(m.Retained))
+				volumeclient.SuggestRemoval(m), storage.CopyID(m.Retained))
 		case m.Retained != "":
 			out.Line("Delete the previous volumes with %s, or go back with %s.",
 				volumeclient.SuggestRemoval(m), volumeclient.SuggestReturn(m))
@@ -136,15 +135,15 @@ func adviseOnCompanions(out *output.Printer, all []marathon.Move) {
 	for _, m := range all {
 		if m.Retained != "" {
 			removals, copies = append(removals, volumeclient.SuggestRemoval(m)),
-				append(copies, services.CopyID(m.Retained))
+				append(copies, storage.CopyID(m.Retained))
 		}
 	}
 	switch kind := all[0].Kind; {
 	case removals == nil:
-	case kind == protection.Recovery || kind == protection.Attachment:
+	case kind == storage.Recovery || kind == storage.Attachment:
 		out.Line("The previous volumes (%s) may have later writes. Once their node is up, save them with "+
 			"`muster volume backup COPY FILE`, or delete each with `muster volume rm COPY`.", strings.Join(copies, ", "))
-	case kind == protection.Restore: // the volumes have the same writer
+	case kind == storage.Restore: // the volumes have the same writer
 		out.Line("Delete the previous volumes with %s, or go back to all of them with `muster volume recover %s`.",
 			strings.Join(removals, ", "), copies[0])
 	default:
@@ -192,7 +191,7 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 }
 
 func cancelMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) error {
-	switched := func(m marathon.Move) bool { return m.Phase == protection.Switched }
+	switched := func(m marathon.Move) bool { return m.Phase == storage.Switched }
 	if open := slices.DeleteFunc(slices.Clone(moves), switched); len(open) > 0 {
 		moves = open
 	}

@@ -13,9 +13,8 @@ import (
 	"muster/cmd/muster/serviceclient"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 func recoverCommand() *cobra.Command {
@@ -36,7 +35,7 @@ func recoverCommand() *cobra.Command {
 				return err
 			}
 			output.Notef(c, "checking that the instance's volume is unavailable")
-			request := marathon.MoveRequest{Kind: protection.Recovery, Service: args[0], Force: skipsCopyCheck(c)}
+			request := marathon.MoveRequest{Kind: storage.Recovery, Service: args[0], Force: skipsCopyCheck(c)}
 			m, err := f.start(c, nodes, request)
 			if err != nil {
 				return err
@@ -78,7 +77,7 @@ func recoverCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, a
 		return err
 	}
 	index := indexOf(c)
-	if index == nil && v.State != services.Spare {
+	if index == nil && v.State != storage.Spare {
 		index = v.CopyOf
 	}
 	if index == nil {
@@ -96,7 +95,7 @@ func recoverCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, a
 }
 
 func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, index int) (err error) {
-	m := marathon.Move{Kind: protection.Attachment, Service: v.ServiceID, Index: index}
+	m := marathon.Move{Kind: storage.Attachment, Service: v.ServiceID, Index: index}
 	attached := time.Now()
 	route := fmt.Sprint("/attach?index=", index)
 	if skipsCopyCheck(c) {
@@ -114,8 +113,8 @@ func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, in
 	}
 	sets, _ := serviceclient.GetVolumes(c, nodes, v.ServiceID) // after a failure, `muster status` has the warning
 	for _, set := range sets {
-		if set.State == services.Spare && set.Diverged {
-			output.Notef(c, "warning: %s", services.DescribeDiverged(set.InstanceID))
+		if set.State == storage.Spare && set.Diverged {
+			output.Notef(c, "warning: %s", storage.DescribeDiverged(set.InstanceID))
 		}
 	}
 	if !cli.Waits(c) {
@@ -128,7 +127,7 @@ func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, in
 // getOrUndelete is like getVolume, but takes the volume out of the trash if it is there.
 func getOrUndelete(c *cobra.Command, nodes *client.Client, service, name string) (marathon.VolumeSet, error) {
 	v, notFound := getVolume(c, nodes, service, name)
-	if notFound == nil && v.State != services.Wiping {
+	if notFound == nil && v.State != storage.Wiping {
 		return v, nil
 	}
 	all, err := volumeclient.OfService(c, nodes, service)

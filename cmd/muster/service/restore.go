@@ -18,7 +18,7 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
 )
@@ -79,7 +79,7 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 		file, remote = "", file // the leader finds it in backup.to
 	}
 	r := marathon.MoveRequest{
-		Kind: protection.Restore, Service: args[0], From: remote, Secret: f.secret, KeySecret: keySecretOf(c),
+		Kind: storage.Restore, Service: args[0], From: remote, Secret: f.secret, KeySecret: keySecretOf(c),
 	}
 	if r.Host, err = resolveNodeOrHost(c, nodes, args[0]); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 	}
 	var names []string
 	for _, one := range volumeclient.WithCompanions(c, nodes, m) {
-		if one.Kind == protection.Restore {
+		if one.Kind == storage.Restore {
 			names = append(names, volumeclient.InstanceName(one))
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // moveRows describes a service's moves and scheduled backups for `service show`.
@@ -50,7 +50,7 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 		case !b.Next.IsZero():
 			text += "; next in " + output.Duration(time.Until(b.Next))
 		}
-		rows = append(rows, []string{"backup", cmp.Or(services.GroupVolumePath(b.Service),
+		rows = append(rows, []string{"backup", cmp.Or(storage.GroupVolumePath(b.Service),
 			fmt.Sprint("instance ", b.Index)) +
 			": " + text})
 	}

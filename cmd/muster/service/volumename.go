@@ -17,8 +17,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/generation"
 )
 
@@ -104,13 +104,13 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 		return name, nil
 	}
 	if sets, err := serviceclient.GetVolumes(c, nodes, ""); err == nil {
-		if v, err := findVolume(sets, "", name); err == nil && strings.Index(name+"/", "/") >= services.ShortIDLength { // not an index
+		if v, err := findVolume(sets, "", name); err == nil && strings.Index(name+"/", "/") >= storage.ShortIDLength { // not an index
 			return v.ServiceID, selectIndex(c, name, v)
 		}
 	}
 	found, _ := volumeclient.Named(c, nodes, name) // empty after a failure
 	if len(found) > 0 && found[0].Kind == apitypes.GroupVolume && c.Flags().Lookup("group") != nil {
-		if id := services.GroupVolumeID(found[0].Owner, found[0].ID); standsForSeveralVolumes(c, nodes, id) {
+		if id := storage.GroupVolumeID(found[0].Owner, found[0].ID); standsForSeveralVolumes(c, nodes, id) {
 			return id, nil
 		}
 		return found[0].ID, setVolumeFlag(c, "group", found[0].Owner)

@@ -17,8 +17,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 func uuidOf(v marathon.VolumeSet) string {
@@ -26,7 +26,7 @@ func uuidOf(v marathon.VolumeSet) string {
 	return v.InstanceID[min(strings.LastIndex(v.InstanceID, infix)+len(infix), len(v.InstanceID)):]
 }
 
-func shortID(v marathon.VolumeSet) string { return services.CopyID(v.InstanceID) }
+func shortID(v marathon.VolumeSet) string { return storage.CopyID(v.InstanceID) }
 
 func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 	var rows [][]string
@@ -43,12 +43,12 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 			}
 			paths = append(paths, one.Path)
 		}
-		if v.State == services.Standby && !v.Time.IsZero() {
+		if v.State == storage.Standby && !v.Time.IsZero() {
 			v.State += ", " + output.Since(v.Time) + " old"
 		}
 		owner := cmp.Or(v.GroupVolume, v.ServiceID)
 		rows = append(rows, []string{shortID(v), owner, index, v.State, v.Host, strings.Join(paths, ", ")})
-		orphans = orphans || v.State == services.Orphaned
+		orphans = orphans || v.State == storage.Orphaned
 	}
 	out.Table([]string{"VOLUME", "SERVICE", "INDEX", "STATE", "HOST", "PATH"}, rows)
 	if orphans {
@@ -82,7 +82,7 @@ func findVolume(list []marathon.VolumeSet, service, name string) (marathon.Volum
 	name, _, _ = strings.Cut(name, "/") // `volume list` appends the mount point
 	for _, v := range list {
 		hasIndex := v.Index != nil && strconv.Itoa(*v.Index) == name
-		if hasIndex || v.InstanceID == name || len(name) >= services.ShortIDLength && strings.HasPrefix(uuidOf(v), name) {
+		if hasIndex || v.InstanceID == name || len(name) >= storage.ShortIDLength && strings.HasPrefix(uuidOf(v), name) {
 			found = append(found, v)
 		}
 	}

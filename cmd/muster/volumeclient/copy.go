@@ -13,8 +13,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // copyName matches the ID of a copy or an instance ID. `muster volume list` appends a slash and the mount point.
@@ -41,7 +41,7 @@ func FindCopy(c *cobra.Command, nodes *client.Client, name string) (v marathon.V
 		}
 		v, found = set, true
 	}
-	needed := []string{services.InUse, services.Waiting, services.Lost, services.Wiping}
+	needed := []string{storage.InUse, storage.Waiting, storage.Lost, storage.Wiping}
 	return v, found && !slices.Contains(needed, v.State), nil
 }
 
@@ -61,7 +61,7 @@ func FindTrashedCopy(c *cobra.Command, nodes *client.Client, name string) (servi
 
 // DescribeCopy names a copy in messages.
 func DescribeCopy(v marathon.VolumeSet) string {
-	return fmt.Sprintf("the %s copy %s of %s on %s", v.State, services.CopyID(v.InstanceID),
+	return fmt.Sprintf("the %s copy %s of %s on %s", v.State, storage.CopyID(v.InstanceID),
 		cmp.Or(v.GroupVolume, v.ServiceID), v.Host)
 }
 
@@ -69,7 +69,7 @@ func DescribeCopy(v marathon.VolumeSet) string {
 func removeCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, name string) error {
 	if strings.Contains(name, "/") && len(v.Volumes) > 1 {
 		return fmt.Errorf("%s is one of %d volumes of %s: to delete them all, run `muster volume rm %s`",
-			name, len(v.Volumes), DescribeCopy(v), services.CopyID(v.InstanceID))
+			name, len(v.Volumes), DescribeCopy(v), storage.CopyID(v.InstanceID))
 	}
 	if err := cli.ApproveEffects(c, DeletionEffect(c, DescribeCopy(v))); err != nil {
 		return err
@@ -84,10 +84,10 @@ func removeCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, na
 
 // SuggestRemoval returns the command that deletes the volumes that a move has retained.
 func SuggestRemoval(m marathon.Move) string {
-	return fmt.Sprintf("`muster volume rm %s`", services.CopyID(m.Retained))
+	return fmt.Sprintf("`muster volume rm %s`", storage.CopyID(m.Retained))
 }
 
 // SuggestReturn returns the command that gives an instance the volumes that a move has retained.
 func SuggestReturn(m marathon.Move) string {
-	return fmt.Sprintf("`muster volume recover %s`", services.CopyID(m.Retained))
+	return fmt.Sprintf("`muster volume recover %s`", storage.CopyID(m.Retained))
 }

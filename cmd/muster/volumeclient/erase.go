@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // AddEraseFlag adds --erase to a command that calls Delete.
@@ -100,7 +100,7 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (strin
 	for _, was := range slices.DeleteFunc(slices.Clone(known), Stored.trashed) {
 		set, kept := sets[was.Instance]
 		absent := slices.ContainsFunc(now.Unreachable, func(a apitypes.UnreachableNode) bool { return a.Node == was.Node })
-		if set.State == services.Wiping || (absent && was.Lineage != "") {
+		if set.State == storage.Wiping || (absent && was.Lineage != "") {
 			pending = append(pending, was.String())
 		}
 		for _, v := range now.where(was.sameVolume) {
@@ -121,7 +121,7 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (strin
 // sameVolume also matches a copy of a group volume with its entry in the trash, which has another name.
 func (v Stored) sameVolume(o Stored) bool {
 	if o.isDiscardedCopy() && v.Instance != "" {
-		return v.Owner == o.ownerID() && services.CopyID(v.Instance) == services.CopyID(o.asCopy().Instance)
+		return v.Owner == o.ownerID() && storage.CopyID(v.Instance) == storage.CopyID(o.asCopy().Instance)
 	}
 	return v.ID == o.ID && v.Owner == o.Owner && (v.Node == o.Node || v.Kind == apitypes.ServiceVolume)
 }

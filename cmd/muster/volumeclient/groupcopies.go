@@ -11,12 +11,12 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // CopiesDeletedWith returns the standby and retained copies that are deleted with a service, or with a group volume by
-// its services.GroupVolumeID.
+// its storage.GroupVolumeID.
 func CopiesDeletedWith(c *cobra.Command, nodes *client.Client, owner string) ([]marathon.VolumeSet, error) {
 	var list marathon.VolumeList
 	if err := nodes.GetJSON(c.Context(), "/v2/volumes?groupVolumes=true", &list); err != nil {
@@ -30,7 +30,7 @@ func CopiesDeletedWith(c *cobra.Command, nodes *client.Client, owner string) ([]
 // DeleteCopiesOf moves the copies of a group volume to the trash, as the deletion of a service does with its own. The
 // leader cannot do that unasked, because it cannot tell a deleted group volume from one that is being replaced.
 func DeleteCopiesOf(c *cobra.Command, nodes *client.Client, group, name string) error {
-	copies, err := CopiesDeletedWith(c, nodes, services.GroupVolumeID(group, name))
+	copies, err := CopiesDeletedWith(c, nodes, storage.GroupVolumeID(group, name))
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func deleteSet(c *cobra.Command, nodes *client.Client, set marathon.VolumeSet) e
 	return nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/volumes/"+url.PathEscape(set.InstanceID), nil, nil)
 }
 
-func isCopyState(state string) bool { return state == services.Standby || state == services.Retained }
+func isCopyState(state string) bool { return state == storage.Standby || state == storage.Retained }
 
 func sortSets(sets map[string]marathon.VolumeSet) (sorted []marathon.VolumeSet) {
 	for _, id := range slices.Sorted(maps.Keys(sets)) {

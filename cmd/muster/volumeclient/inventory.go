@@ -12,8 +12,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // Stored is a volume or an entry in the trash. Entry is empty unless it is in the trash.
@@ -47,7 +47,7 @@ func (v Stored) name() string {
 func (v Stored) shortID() string { return fmt.Sprintf("%.8s", v.ID[strings.LastIndex(v.ID, "#")+1:]) }
 
 func (v Stored) hasName(name string) bool {
-	if v.isDiscardedCopy() && name == services.CopyID(v.asCopy().Instance) {
+	if v.isDiscardedCopy() && name == storage.CopyID(v.asCopy().Instance) {
 		return true
 	}
 	return name != "" && (name == v.Entry || name == v.name() ||

@@ -12,8 +12,8 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/csi"
 )
 
@@ -54,7 +54,7 @@ func ShowNamed(c *cobra.Command, nodes *client.Client, name, node string) error 
 func (all *inventory) omitTrashedDuplicates(sets map[string]marathon.VolumeSet) {
 	all.Volumes = slices.DeleteFunc(slices.Clone(all.Volumes), func(v Stored) bool {
 		set, known := sets[v.Instance]
-		needed := known && set.State != services.Wiping && set.State != services.Orphaned
+		needed := known && set.State != storage.Wiping && set.State != storage.Orphaned
 		return v.Instance != "" && !needed && !v.trashed() && v.Problem != "" &&
 			slices.ContainsFunc(all.Volumes, func(e Stored) bool {
 				return e.trashed() && e.Directory == "" && e.Node == v.Node && e.ID == v.ID
@@ -76,14 +76,14 @@ func (all *inventory) addStates(sets map[string]marathon.VolumeSet) {
 		case known:
 			v.State, v.Index = set.State, set.Index
 		case v.InUse:
-			v.State = services.InUse
+			v.State = storage.InUse
 		default:
 			v.State = "unused"
 		}
 	}
 	for instance, set := range sets {
 		// A node lists a live group volume under its name, whether or not a task uses it.
-		listedByName := set.GroupVolume != "" && (set.State == services.InUse || set.State == services.Waiting)
+		listedByName := set.GroupVolume != "" && (set.State == storage.InUse || set.State == storage.Waiting)
 		if !reported[instance] && !listedByName {
 			all.Volumes = append(all.Volumes, volumesOf(set)...)
 		}
@@ -94,7 +94,7 @@ func csiItem(from csi.VolumeStatus) (v Stored) {
 	v.Kind, v.ID, v.Owner, v.Problem, v.State = "csi", from.DisplayName(), from.Plugin, from.Problem, "unused"
 	var nodes []string
 	for _, claim := range from.Claims {
-		nodes, v.State, v.InUse = append(nodes, claim.Name), services.InUse, true
+		nodes, v.State, v.InUse = append(nodes, claim.Name), storage.InUse, true
 	}
 	if v.Node = output.JoinTruncated(nodes, ", "); from.Deleting {
 		v.State = "deleting"

@@ -8,15 +8,15 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 func TestListShowsVolumeOnceWhileItIsTrashed(t *testing.T) {
 	var missing, entry Stored
 	missing.ID, missing.Instance, missing.Problem = "a", "i", "does not exist"
 	entry.ID, entry.Instance, entry.Entry = "a", "i", "e"
-	for state, want := range map[string]int{services.Wiping: 1, services.InUse: 2} {
+	for state, want := range map[string]int{storage.Wiping: 1, storage.InUse: 2} {
 		all := inventory{Volumes: []Stored{missing, entry}}
 		all.omitTrashedDuplicates(map[string]marathon.VolumeSet{"i": {State: state}})
 		if len(all.Volumes) != want || !all.Volumes[want-1].trashed() {

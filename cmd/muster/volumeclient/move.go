@@ -14,9 +14,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 // GetMoves returns the moves and restores of a service or a group volume, and of the volumes that move with it.
@@ -78,18 +77,18 @@ func WithCompanions(c *cobra.Command, nodes *client.Client, m marathon.Move) []m
 // to those of other instances.
 func SuggestForMove(m marathon.Move, flag string) string {
 	command := "service move"
-	if m.Kind == protection.Restore {
+	if m.Kind == storage.Restore {
 		command = "volume restore"
 	}
 	return fmt.Sprintf("`muster %s %s --index %d %s`", command, PlainName(m.Service), m.Index, flag)
 }
 
 // PlainName returns the path of a tracked group volume, and any other ID unchanged.
-func PlainName(id string) string { return cmp.Or(services.GroupVolumePath(id), id) }
+func PlainName(id string) string { return cmp.Or(storage.GroupVolumePath(id), id) }
 
 // InstanceName names the instance of a move in messages.
 func InstanceName(m marathon.Move) string {
-	if name := services.GroupVolumePath(m.Service); name != "" {
+	if name := storage.GroupVolumePath(m.Service); name != "" {
 		return "the volume " + name
 	}
 	return fmt.Sprintf("instance %d of %s", m.Index, m.Service)
@@ -100,23 +99,23 @@ func DescribeMove(m marathon.Move) string {
 	name := InstanceName(m)
 	var text string
 	switch {
-	case m.Phase == protection.Failed:
+	case m.Phase == storage.Failed:
 		return fmt.Sprintf("the %s of %s failed, and it keeps its volumes: %s", m.Kind, name, m.Error)
 	case m.Reverting:
 		return fmt.Sprintf("%s is going back to %s: %s", name, m.FromHost, describeStep(m))
-	case m.Active() && m.Kind != protection.Relocation:
+	case m.Active() && m.Kind != storage.Relocation:
 		return fmt.Sprintf("%s is being restored on %s: %s", name, m.Host, describeStep(m))
 	case m.Active():
 		return fmt.Sprintf("%s is moving from %s to %s: %s", name, m.FromHost, m.Host, describeStep(m))
-	case m.Kind == protection.Restore:
+	case m.Kind == storage.Restore:
 		text = fmt.Sprintf("%s was restored on %s from %s, taken at %s", name, m.Host,
 			cmp.Or(m.Transfer.Archive, "a file"), m.Transfer.BackupTime.Local().Format(time.DateTime))
-	case m.Kind == protection.Recovery || m.Kind == protection.Attachment:
+	case m.Kind == storage.Recovery || m.Kind == storage.Attachment:
 		text = fmt.Sprintf("%s continues on %s from a copy", name, m.Host)
 		if taken := m.Transfer.BackupTime; !taken.IsZero() {
 			text += " taken at " + taken.Local().Format(time.DateTime)
 		}
-	case m.Kind == protection.Revert:
+	case m.Kind == storage.Revert:
 		text = fmt.Sprintf("%s went back to %s", name, m.Host)
 	default:
 		text = fmt.Sprintf("%s moved to %s", name, m.Host)
@@ -136,17 +135,17 @@ func DescribeMove(m marathon.Move) string {
 func describeStep(m marathon.Move) string {
 	var text string
 	switch {
-	case m.Phase == protection.Reserving:
+	case m.Phase == storage.Reserving:
 		text = "waiting for resources"
 	case m.AwaitsUpload:
 		text = "waiting for `muster volume restore` to upload the file"
-	case m.Phase == protection.Copying:
+	case m.Phase == storage.Copying:
 		text = cmp.Or(DescribeProgress(m.Progress), "connecting")
-	case m.Phase == protection.Ready:
+	case m.Phase == storage.Ready:
 		text = "waiting to stop the instance"
-	case m.Phase == protection.Stopping:
+	case m.Phase == storage.Stopping:
 		text = "stopping the instance"
-	case m.Kind == protection.Relocation && !m.Reverting:
+	case m.Kind == storage.Relocation && !m.Reverting:
 		text = "copying and verifying the last changes"
 	default:
 		text = "checking that the instance has stopped"

@@ -13,9 +13,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 // An Uploader sends the archive for a restore. It returns an error only if another attempt is pointless.
@@ -44,12 +43,12 @@ func FollowMove(
 		}
 		// One upload serves all parts, so it begins when each of those that lack their data waits for it.
 		parts = slices.DeleteFunc(parts, func(o marathon.Move) bool {
-			return o.Phase != protection.Reserving && o.Phase != protection.Copying
+			return o.Phase != storage.Reserving && o.Phase != storage.Copying
 		})
 		isBusy := func(o marathon.Move) bool { return !o.AwaitsUpload }
 
 		switch {
-		case m.Phase == protection.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
+		case m.Phase == storage.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
 			return true, errors.New(DescribeMove(m))
 		case !m.Active(), untilCopied && len(parts) == 0:
 			return true, nil
@@ -74,7 +73,7 @@ func AwaitStart(c *cobra.Command, nodes *client.Client, moves ...marathon.Move) 
 	printer := progressPrinter{c: c}
 	for _, m := range moves {
 		await := awaitInstance
-		if services.GroupVolumePath(m.Service) != "" {
+		if storage.GroupVolumePath(m.Service) != "" {
 			await = awaitUsers
 		}
 		if err := await(c, nodes, m, &printer); err != nil {
@@ -93,7 +92,7 @@ func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer
 		if err != nil || at < 0 {
 			return err == nil, err
 		}
-		waiting := sets[at].State != services.InUse
+		waiting := sets[at].State != storage.InUse
 		for _, id := range sets[at].Users {
 			a, err := serviceclient.GetApp(c, nodes, id)
 			if err != nil {
@@ -118,7 +117,7 @@ func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer
 			}
 			waiting = true
 		}
-		text := fmt.Sprintf("starting the services that use %s on %s", services.GroupVolumePath(m.Service), m.Host)
+		text := fmt.Sprintf("starting the services that use %s on %s", storage.GroupVolumePath(m.Service), m.Host)
 		printer.print(text, text)
 		return !waiting, nil
 	})
@@ -136,7 +135,7 @@ func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, prin
 			return false, err
 		}
 		at := slices.IndexFunc(sets, func(v marathon.VolumeSet) bool { return v.Index != nil && *v.Index == m.Index })
-		if at < 0 || sets[at].State == services.Spare {
+		if at < 0 || sets[at].State == storage.Spare {
 			return true, nil
 		}
 		a, err := serviceclient.GetApp(c, nodes, m.Service)

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 const startTimeout = 30 * time.Second // a few elections
@@ -42,13 +42,13 @@ func StartMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (
 // if the request has to be repeated.
 func findRequestedMove(r marathon.MoveRequest, before, now []marathon.Move) (marathon.Move, error) {
 	for _, m := range now {
-		if m.Kind != cmp.Or(r.Kind, protection.Relocation) || m.Reverting || r.Index != nil && m.Index != *r.Index ||
+		if m.Kind != cmp.Or(r.Kind, storage.Relocation) || m.Reverting || r.Index != nil && m.Index != *r.Index ||
 			r.AgentID != "" && m.AgentID != r.AgentID {
 			continue
 		}
 		switch at := slices.IndexFunc(before, func(old marathon.Move) bool { return old.ID == m.ID }); {
 		case at >= 0 && !before[at].Active():
-		case m.Kind == protection.Relocation, at < 0 && r.Upload == "":
+		case m.Kind == storage.Relocation, at < 0 && r.Upload == "":
 			return m, nil
 		case !m.Active(): // it may have read another backup
 			return marathon.Move{}, fmt.Errorf("the leader's response was lost, and a restore has finished since: %s; "+

@@ -12,8 +12,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // OfService returns the persistent volumes of a service on the nodes that respond.
@@ -36,9 +36,9 @@ func (all inventory) ofGroupVolume(id string, sets []marathon.VolumeSet) (found 
 	for _, v := range all.Volumes {
 		if v = v.asCopy(); v.isInstanceVolume() && v.Owner == id {
 			found = append(found, v)
-		} else if v.Kind == apitypes.GroupVolume && !v.trashed() && v.name() == services.GroupVolumePath(id) {
+		} else if v.Kind == apitypes.GroupVolume && !v.trashed() && v.name() == storage.GroupVolumePath(id) {
 			for _, set := range sets {
-				if set.Index != nil && set.Host == v.host && set.State != services.Lost {
+				if set.Index != nil && set.Host == v.host && set.State != storage.Lost {
 					v.Instance = set.InstanceID
 					found = append(found, v)
 				}
@@ -55,7 +55,7 @@ var discardedCopy = regexp.MustCompile(`^(.+)~([0-9a-f]{8})$`)
 func (v Stored) asCopy() Stored {
 	parts := discardedCopy.FindStringSubmatch(path.Join(v.ID, v.Directory))
 	if parts != nil && v.trashed() && v.Kind == apitypes.GroupVolume {
-		v.Kind, v.Owner, v.Directory = apitypes.ServiceVolume, services.GroupVolumeID(v.Owner, parts[1]), ""
+		v.Kind, v.Owner, v.Directory = apitypes.ServiceVolume, storage.GroupVolumeID(v.Owner, parts[1]), ""
 		v.Instance = placement.InstanceID(v.Owner, parts[2]+"-0000-4000-8000-000000000000")
 	}
 	return v
@@ -85,7 +85,7 @@ func (v Stored) Undelete(c *cobra.Command, nodes *client.Client) error {
 		return fmt.Errorf("it is a standby copy without a complete pass: choose another copy from `muster volume show %s`",
 			PlainName(v.Owner))
 	}
-	if services.GroupVolumePath(v.Owner) != "" {
+	if storage.GroupVolumePath(v.Owner) != "" {
 		return v.recall(c, nodes)
 	}
 	_, err := undeleteOne(c, nodes, v)

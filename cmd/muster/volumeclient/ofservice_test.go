@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"muster/node/apitypes"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 func TestLiveGroupVolumeGetsTheInstanceIDOfItsHost(t *testing.T) {
@@ -18,9 +18,9 @@ func TestLiveGroupVolumeGetsTheInstanceIDOfItsHost(t *testing.T) {
 			all.Volumes = append(all.Volumes, v)
 		}
 	}
-	got := all.ofGroupVolume(services.GroupVolumeID("/shop", "compose/data"), []marathon.VolumeSet{
-		{InstanceID: "live", Host: "a", Index: new(0), State: services.InUse},
-		{InstanceID: "standby", Host: "b", State: services.Standby},
+	got := all.ofGroupVolume(storage.GroupVolumeID("/shop", "compose/data"), []marathon.VolumeSet{
+		{InstanceID: "live", Host: "a", Index: new(0), State: storage.InUse},
+		{InstanceID: "standby", Host: "b", State: storage.Standby},
 	})
 	if len(got) != 1 || got[0].Instance != "live" || got[0].Lineage != "compose/data on a" {
 		t.Errorf("got %+v", got)
@@ -29,7 +29,7 @@ func TestLiveGroupVolumeGetsTheInstanceIDOfItsHost(t *testing.T) {
 
 func TestIncompleteCopyIsRejectedWithoutARequest(t *testing.T) {
 	var v Stored
-	v.Owner, v.Incomplete = services.GroupVolumeID("/shop", "compose/data"), true
+	v.Owner, v.Incomplete = storage.GroupVolumeID("/shop", "compose/data"), true
 	if err := v.Undelete(nil, nil); err == nil || !strings.Contains(err.Error(), "volume show /shop/compose/data`") {
 		t.Errorf("got %v", err)
 	}

@@ -9,8 +9,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 // ownerID returns the ID under which the leader lists a volume's copies. It is the same for the volume, its copies and
@@ -21,7 +21,7 @@ func (v Stored) ownerID() string {
 	case apitypes.ServiceVolume:
 		return v.Owner
 	case apitypes.GroupVolume:
-		return services.GroupVolumeID(v.Owner, v.ID)
+		return storage.GroupVolumeID(v.Owner, v.ID)
 	}
 	return v.Role + " " + v.ID
 }
@@ -47,7 +47,7 @@ func (d deletedVolumes) addIndexes(sets map[string]marathon.VolumeSet) {
 	}
 }
 
-func (v Stored) belongsToGroup() bool { return services.GroupVolumePath(v.ownerID()) != "" }
+func (v Stored) belongsToGroup() bool { return storage.GroupVolumePath(v.ownerID()) != "" }
 
 // keepsGroupVolume reports whether the group volume of v still exists. A service's volume is no such evidence, because
 // Compose deletes single directories from it.
@@ -84,7 +84,7 @@ func printRemains(c *cobra.Command, nodes *client.Client, deleted deletedVolumes
 	}
 	for _, set := range sortSets(sets) {
 		if deleted.covers(set.ServiceID, set.CopyOf) && holdsUnusedData(set) {
-			output.Notef(c, "%s", describeRemainder(DescribeCopy(set), services.CopyID(set.InstanceID)+flag))
+			output.Notef(c, "%s", describeRemainder(DescribeCopy(set), storage.CopyID(set.InstanceID)+flag))
 		}
 	}
 	if !erases(c) {
@@ -101,8 +101,8 @@ func printRemains(c *cobra.Command, nodes *client.Client, deleted deletedVolumes
 
 // holdsUnusedData omits a standby copy that has had no pass, such as the replacement for one that was just deleted.
 func holdsUnusedData(set marathon.VolumeSet) bool {
-	isFilledStandby := set.State == services.Standby && !set.Time.IsZero()
-	return isFilledStandby || set.State == services.Retained || set.State == services.Orphaned
+	isFilledStandby := set.State == storage.Standby && !set.Time.IsZero()
+	return isFilledStandby || set.State == storage.Retained || set.State == storage.Orphaned
 }
 
 func describeRemainder(data, arguments string) string {

@@ -15,8 +15,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/generation"
 )
 
@@ -66,7 +66,7 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet) error {
 	for _, id := range slices.Sorted(maps.Keys(sets)) {
 		for _, v := range volumesOf(sets[id]) {
-			if sets[id].State == services.Wiping && BelongsToGroup(v.Volume, path.Join("/", name)) {
+			if sets[id].State == storage.Wiping && BelongsToGroup(v.Volume, path.Join("/", name)) {
 				return fmt.Errorf("%s is not back, because it has not reached the trash yet: run the command again "+
 					"when %s is up, and only then create the service", v, v.Node)
 			}
@@ -160,15 +160,15 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v Stored) (string, erro
 			return "", err
 		}
 		return v.Node + " to report the volume to the leader (see `muster doctor`)", err
-	}); err != nil || state != services.Orphaned {
+	}); err != nil || state != storage.Orphaned {
 		return "", err
 	}
 	if v.Generation > 0 && v.Generation == generation.Fenced(v.Generation) {
 		output.Notef(c, "warning: %s is from before a move or restore, and lacks any later writes", v.name())
 	}
-	attach := fmt.Sprintf("`muster volume recover %s`", services.CopyID(v.Instance))
+	attach := fmt.Sprintf("`muster volume recover %s`", storage.CopyID(v.Instance))
 	if v.Index != nil {
-		attach = fmt.Sprintf("`muster volume recover %s --index %d`", services.CopyID(v.Instance), *v.Index)
+		attach = fmt.Sprintf("`muster volume recover %s --index %d`", storage.CopyID(v.Instance), *v.Index)
 	}
 	switch err := nodes.GetJSON(c.Context(), "/v2/apps"+v.Owner+"?pods=true", &struct{}{}); {
 	case v.Generation == 0:

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"muster/node/apitypes"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/storage"
 )
 
 func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
@@ -38,7 +38,7 @@ func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
 }
 
 func TestUndeleteFailsWhileAVolumeOfTheServiceAwaitsDeletion(t *testing.T) {
-	set := marathon.VolumeSet{ServiceID: "/shop/db", Host: "n2", State: services.Wiping}
+	set := marathon.VolumeSet{ServiceID: "/shop/db", Host: "n2", State: storage.Wiping}
 	set.Volumes = slices.Grow(set.Volumes, 1)[:1]
 	for name, incomplete := range map[string]bool{"shop": true, "/shop/db": true, "shopping": false, "9c41d07b": false} {
 		if err := checkNoneLeftBehind(name, map[string]marathon.VolumeSet{"i": set}); (err != nil) != incomplete {

@@ -7,7 +7,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -55,11 +56,11 @@ func (s *serviceCore) finishStep() ([]*registry.Entry, []*scheduler.Call) {
 }
 
 func (s *serviceCore) startVolumeWork() {
-	s.leader.expect("moves", len(s.Moves()), 0)
-	for _, search := range s.BackupSearches() {
-		s.FinishBackupSearch(s.leader.now, search, nil)
+	s.leader.expect("moves", len(s.Storage().Moves()), 0)
+	for _, search := range s.Storage().BackupSearches() {
+		s.Storage().FinishBackupSearch(s.leader.now, search, nil)
 	}
-	runnable, _ := s.RunnableBackups()
+	runnable, _ := s.Storage().RunnableBackups()
 	for _, b := range runnable {
 		if !s.backingUp[b.Instance] {
 			s.startBackup(b)
@@ -67,16 +68,16 @@ func (s *serviceCore) startVolumeWork() {
 	}
 }
 
-func (s *serviceCore) startBackup(b services.BackupStatus) {
+func (s *serviceCore) startBackup(b storage.BackupStatus) {
 	l := s.leader
-	volumes, err := s.VolumesAt(b.Service, &b.Index)
+	volumes, err := s.Storage().VolumesAt(b.Service, &b.Index)
 	l.check(err)
-	location := b.Backup.To + b.Service + "/" + s.BackupQuery(b.Service, b.Index).Node + "/20260101T120000Z.tar.zst"
+	location := b.Backup.To + b.Service + "/" + s.Storage().BackupQuery(b.Service, b.Index).Node + "/20260101T120000Z.tar.zst"
 	s.backingUp[b.Instance] = true
 	l.runner.doAfter(l.between(time.Second, 5*time.Second), func() {
 		delete(s.backingUp, b.Instance)
 		s.backups++
-		s.FinishBackup(l.now, b.Service, b.Index, protection.BackupResult{
+		s.Storage().FinishBackup(l.now, b.Service, b.Index, protection.BackupResult{
 			Time: l.now, Bytes: 1 << 20, Source: volumes.Instance, Location: location, Lineage: strings.Repeat("a", 32),
 		})
 		l.runner.do(s.startVolumeWork)
@@ -102,7 +103,7 @@ func (s *serviceCore) countReady() (n int) {
 }
 
 func (s *serviceCore) countBackedUp() (n int) {
-	for _, b := range s.Backups() {
+	for _, b := range s.Storage().Backups() {
 		if !b.Due && b.Location != "" {
 			n++
 		}

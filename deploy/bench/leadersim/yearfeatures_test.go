@@ -171,7 +171,7 @@ func (y *year) findProblems() {
 	y.call(func() error {
 		s := &problems.Snapshot{Time: y.now}
 		browse.Observe(y.leader.view, members, s)
-		for _, b := range y.services.Backups() {
+		for _, b := range y.services.Storage().Backups() {
 			s.Backups = append(s.Backups, problems.Backup{
 				Service: b.Service, Index: b.Index, Agent: b.Agent, Due: b.Due, Time: b.Time, Offline: b.Offline,
 			})

@@ -28,9 +28,9 @@ func Translate(err error) error {
 			ids = append(ids, map[string]string{"id": id})
 		}
 		e.Status, e.Fields = http.StatusConflict, map[string]any{"deployments": ids}
-	case errors.Is(err, services.ErrUnknown), errors.Is(err, jobs.ErrUnknown):
+	case errors.Is(err, definition.ErrUnknown), errors.Is(err, jobs.ErrUnknown):
 		e.Status = http.StatusNotFound
-	case errors.Is(err, services.ErrExists), errors.As(err, new(*services.StateError)),
+	case errors.Is(err, services.ErrExists), errors.As(err, new(*definition.StateError)),
 		errors.Is(err, jobs.ErrExists), errors.Is(err, jobs.ErrInUse):
 		e.Status = http.StatusConflict
 	default:

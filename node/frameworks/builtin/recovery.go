@@ -10,16 +10,17 @@ import (
 
 	"muster/node/feature"
 	"muster/node/frameworks/apierror"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/kubernetes/clusters"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/recovery"
 	"muster/node/images"
 	"muster/node/volumes/csi"
 )
 
 func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
-	machines, all := b.Machines(r.Context()), []services.Difference{}
+	machines, all := b.Machines(r.Context()), []recovery.Difference{}
 	if err := b.Services.Do(r.Context(), func(s *services.Scheduler, _ time.Time) error {
 		all = append(all, s.Differences(machines)...)
 		return nil
@@ -30,17 +31,17 @@ func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, feature.Errorf(http.StatusServiceUnavailable, "list the pushed images: %w", err)
 	}
-	notice := slices.IndexFunc(all, func(d services.Difference) bool { return d.Kind == recovery.LaterPushes })
+	notice := slices.IndexFunc(all, func(d recovery.Difference) bool { return d.Kind == recovery.LaterPushes })
 	if names := b.cfg.Images.LaterPushes(); notice >= 0 && len(names) > 0 {
 		all[notice].What += "; the nodes have reported " + strings.Join(names, ", ")
 	}
 	return services.RecoveryReport{Differences: append(all, describeLostImages(images)...)}, nil
 }
 
-func describeLostImages(images []images.ImageStatus) (all []services.Difference) {
+func describeLostImages(images []images.ImageStatus) (all []recovery.Difference) {
 	for _, image := range images {
 		if len(image.Nodes) == 0 {
-			d := services.NewDifference(services.LostImage, image.Name,
+			d := recovery.NewDifference(recovery.LostImage, image.Name,
 				"no node that is up has the image %s", image.Name)
 			d.Remedy = "start a node that has it, or push it again with `muster image push`"
 			all = append(all, d)
@@ -56,7 +57,7 @@ func (b *Schedulers) serveResolution(confirm bool) feature.Handler {
 		switch {
 		case err == nil:
 			return feature.WriteJSON(w, resolved)
-		case errors.Is(err, services.ErrUnknown):
+		case errors.Is(err, definition.ErrUnknown):
 			return apierror.Translate(err)
 		case feature.Status(err) == http.StatusServiceUnavailable:
 			feature.JSONErrors.Write(w, err) // as when there is no leader
@@ -66,14 +67,14 @@ func (b *Schedulers) serveResolution(confirm bool) feature.Handler {
 	}
 }
 
-func (b *Schedulers) resolveDifference(ctx context.Context, id string, confirm bool) (*services.Difference, error) {
+func (b *Schedulers) resolveDifference(ctx context.Context, id string, confirm bool) (*recovery.Difference, error) {
 	machines := b.Machines(ctx)
 	if confirm {
 		if err := b.resumeDeletion(ctx, id); err != nil {
 			return nil, err
 		}
 	}
-	var resolved services.Difference
+	var resolved recovery.Difference
 	return &resolved, b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) (err error) {
 		resolved, err = s.ResolveDifference(now, id, confirm, machines)
 		return err
@@ -84,7 +85,7 @@ func (b *Schedulers) resolveDifference(ctx context.Context, id string, confirm b
 func (b *Schedulers) resumeDeletion(ctx context.Context, id string) error {
 	var held recovery.HeldOperation
 	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		confirmable := func(d services.Difference) bool { return d.ID == id && d.Confirm != "" }
+		confirmable := func(d recovery.Difference) bool { return d.ID == id && d.Confirm != "" }
 		for _, h := range s.HeldOperations() {
 			if h.ID() == id && slices.ContainsFunc(s.Differences(nil), confirmable) {
 				held = h

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/recovery"
 	"muster/node/images"
 )
 
@@ -13,7 +13,7 @@ func TestOnlyImagesWithoutLiveHoldersAreDifferences(t *testing.T) {
 		{Image: images.Image{Name: "held:1", Holders: []string{"a"}}, Nodes: []string{"w1"}},
 		{Image: images.Image{Name: "lost:1", Holders: []string{"b"}}},
 	})
-	if len(got) != 1 || got[0].Kind != services.LostImage || !strings.Contains(got[0].What, "lost:1") ||
+	if len(got) != 1 || got[0].Kind != recovery.LostImage || !strings.Contains(got[0].What, "lost:1") ||
 		!strings.Contains(got[0].Remedy, "muster image push") {
 		t.Errorf("got %+v, want only the lost image with its remedy", got)
 	}

@@ -117,3 +117,11 @@ func WithID(id string, err error) error {
 	}
 	return named
 }
+
+// ErrUnknown completes the name of a service, a volume or a move that a request refers to.
+var ErrUnknown = errors.New("does not exist")
+
+// StateError means that a request does not apply to a service in its current state.
+type StateError struct{ Message string }
+
+func (e *StateError) Error() string { return e.Message }

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/storage"
 )
 
 // admit validates a change and returns an error if the change must be rejected. Both Deploy and Plan call admit, so it
@@ -25,7 +26,7 @@ func (s *Scheduler) admit(c Change, u Update) error {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		err := s.admitService(s.services[id], c[id], u)
 		if err == nil {
-			err = s.checkWriteSet(c, c[id])
+			err = s.storage.CheckWriteSet(c, c[id])
 		}
 		if len(c) > 1 {
 			err = definition.WithID(id, err)
@@ -51,7 +52,7 @@ func (s *Scheduler) admitService(sv *Service, next *definition.App, u Update) er
 	if next == nil {
 		return nil
 	}
-	if isGroupVolume(next.ID) {
+	if storage.IsGroupVolume(next.ID) {
 		return invalid("/id", "%s is a group volume: change the services and jobs that mount it", next.ID)
 	}
 	if sv != nil && sv.App != nil && sv.App != sv.placeholder {

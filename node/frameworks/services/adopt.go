@@ -5,43 +5,43 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/mesos"
 )
 
-// adoptSightings makes instances of a service's undecided sightings, as far as they are provably current.
+// adoptSightings makes instances of a service's undecided sightings, as far as they are provably current. The catalog
+// decides about those with volumes.
 func (rec *recoverer) adoptSightings(now time.Time, sv *Service) {
 	if rec.current == nil || sv.App == nil || sv.Active == nil {
 		return
 	}
-	for _, f := range rec.current.SightingsOf(sv.id, recovery.Unreported) {
-		if !f.Displaced {
-			continue
-		}
-		if i := rec.instance(f.ID()); i != nil && i.Spare && rec.current.VolumesMissing(i) {
-			rec.dropMissing(i)
-		}
-	}
+	sv.volume.SettleDisputes(now)
+
+	launchedSince := func(i *Instance) bool { return i.Staged.After(rec.current.Time) }
 	for _, f := range rec.current.SightingsOf(sv.id, recovery.Undecided) {
-		switch action, index := rec.current.Judge(sv.recoveryView(), f, rec.policy.IsConfined); action {
-		case recovery.Adopt:
-			rec.adoptSighting(now, sv, f, index)
-		case recovery.Dismiss:
+		switch {
+		case f.Resident():
+			continue
+		case f.Index == instance.NoIndex || sv.Active.IsResident() ||
+			slices.ContainsFunc(sv.instancesAt(f.Index), launchedSince):
 			rec.dismissSighting(now, f)
+		default: // it is replaced later if its index has a better instance
+			rec.adoptSighting(now, sv, f, f.Index, func(i *Instance) {
+				sv.index(i)
+				rec.storeInstance(i)
+			})
 		}
 	}
 	rec.adoptImages(sv)
 }
 
-// recoveryView returns what package recovery may read of a service.
-func (sv *Service) recoveryView() recovery.Service {
-	return recovery.Service{Active: sv.Active, ByID: sv.instance, AtIndex: sv.instancesAt, ResidentAt: sv.residentAt}
-}
-
-// adoptSighting gives an index to a sighting. Volumes that had the index become orphans.
-func (rec *recoverer) adoptSighting(now time.Time, sv *Service, f *recovery.Sighting, index int) {
+// adoptSighting gives an index to a sighting. install adds the instance to the service.
+func (rec *recoverer) adoptSighting(
+	now time.Time, sv *Service, f *recovery.Sighting, index int, install func(*Instance),
+) {
 	i := new(*f.Instance)
 	// A task does not tell its definition. Restarting it could run an older program on newer data.
 	i.Version, i.Config = sv.Active.Version, sv.Active.VersionInfo.LastConfigChange
@@ -54,22 +54,20 @@ func (rec *recoverer) adoptSighting(now time.Time, sv *Service, f *recovery.Sigh
 		if !other.Spare {
 			indexes[other.Index], i.Spare = true, i.Spare && other.Index != index
 		}
-		switch {
-		case other.ID() == i.ID():
-			i.Generation = max(i.Generation, other.Generation)
+		if other.Resident() {
+			continue // the catalog takes the index from it
+		}
+		isAbsent := other.Vacant() || (rec.driver.Unconfirmed(other.TaskIDs()[0]) && !rec.current.Running[other.Task])
+		if other.ID() == i.ID() || (other.Index == index && isAbsent) {
 			sv.deleteInstance(other)
-		case other.Index == index && (other.Resident() || other.Vacant() || rec.driver.Unconfirmed(other.TaskIDs()[0])):
-			sv.deleteInstance(other)
-			if h := rec.current.SightingOf(other.ID()); h != nil && h.Resident() && h.Verdict == recovery.Decided {
-				h.Verdict, h.Index = recovery.Undecided, instance.NoIndex // the volumes may have been given to another index
-				rec.storeSighting(h)
+			if !other.Dormant { // its task may be running after all, and is killed when its status arrives
+				rec.track(other, other.LiveTasks())
 			}
 		}
 	}
 	rec.adoptLayer(sv, i)
 	sv.forgetLeftBehind(i.TaskIDs()...)
-	sv.index(i)
-	rec.storeInstance(i)
+	install(i)
 	rec.pollTasks(now, i)
 	if !i.Dormant {
 		rec.expectResult(i)
@@ -83,61 +81,30 @@ func (rec *recoverer) adoptSighting(now time.Time, sv *Service, f *recovery.Sigh
 
 // dismissSighting stops considering a sighting. Its tasks are killed, and its volumes stay on their node.
 func (rec *recoverer) dismissSighting(now time.Time, f *recovery.Sighting) {
+	if f.Resident() {
+		rec.storage.Dismiss(f)
+		return
+	}
 	f.Verdict = recovery.Decided
 	rec.storeSighting(f)
 	rec.pollTasks(now, f.Instance)
 }
 
-// acceptVolumes records that a user has decided what happens to an instance's volumes.
-func (rec *recoverer) acceptVolumes(now time.Time, i *Instance) {
-	if f := rec.current.SightingOf(i.ID()); f != nil && f.Verdict != recovery.Unreported {
-		f.InUse, i.Generation = true, max(i.Generation, f.Generation)
-		rec.dismissSighting(now, f)
-	}
-}
-
-// prepareAttach is called before a user's choice of volumes displaces those of an index.
-func (rec *recoverer) prepareAttach(now time.Time, sv *Service, chosen *Instance, index int) {
-	rec.acceptVolumes(now, chosen)
-	switch holder := sv.residentAt(index); {
-	case holder == nil:
-	case rec.current.VolumesMissing(holder):
-		rec.dropMissing(holder)
-	default:
-		rec.acceptVolumes(now, holder)
-		if f := rec.current.SightingOf(holder.ID()); f != nil && f.Verdict == recovery.Unreported {
-			f.Displaced = true
-			rec.storeSighting(f)
-		}
-	}
-}
-
-// dropMissing frees the index of an instance whose volumes are missing.
-func (rec *recoverer) dropMissing(i *Instance) {
-	rec.services[i.Service].deleteInstance(i)
-	rec.services[i.Service].keepIndex(i)
-}
-
-// recoveryHold returns why an index must not start, be copied or be backed up yet, or "".
-func (rec *recoverer) recoveryHold(sv *Service, index int) string {
-	if rec.current == nil || sv.Active == nil {
+// awaitTasks returns why a service without volumes must not start yet, or "". A node may still run its instances.
+func (rec *recoverer) awaitTasks(sv *Service) string {
+	r := rec.current
+	if r == nil || sv.Active == nil || sv.Active.IsResident() {
 		return ""
 	}
-	var why string
-	if sv.volume != nil {
-		why = rec.doubtAboutCopy(sv, index)
-	} else {
-		why = rec.current.DoubtAbout(sv.recoveryView(), index)
-	}
-	if why != "" {
-		return why + ": see `muster cluster recovery`"
+	if !r.Discovered && sv.Active.Version <= r.Version && len(r.Awaited) > 0 {
+		return "not all nodes have reported their instances since the recovery: see `muster cluster recovery`"
 	}
 	return ""
 }
 
 // refuseForRecovery reports whether an index must not start yet, and records why.
 func (rec *recoverer) refuseForRecovery(now time.Time, sv *Service, index int, agent, host string) bool {
-	why := rec.recoveryHold(sv, index)
+	why := rec.awaitTasks(sv)
 	if why == "" && rec.mayHaveCompleted(sv, index) {
 		why = fmt.Sprintf("instance %d may have completed before the recovery: see `muster cluster recovery`", index)
 	}
@@ -155,7 +122,7 @@ func (rec *recoverer) refuseForRecovery(now time.Time, sv *Service, index int, a
 
 // awaitNodes returns why an index must not get new volumes yet, or "". A node may have its data without a record.
 func (rec *recoverer) awaitNodes(now time.Time, sv *Service, index int) string {
-	if sv.Active == nil || !sv.Active.IsResident() || sv.Active.IsGlobal() || sv.residentAt(index) != nil {
+	if sv.Active == nil || !sv.Active.IsResident() || sv.Active.IsGlobal() || sv.volume.InstanceAt(index) != nil {
 		return ""
 	}
 	names := rec.policy.AwaitedNodes()
@@ -163,7 +130,7 @@ func (rec *recoverer) awaitNodes(now time.Time, sv *Service, index int) string {
 		return ""
 	}
 	if rec.awaitTimer == nil {
-		rec.awaitTimer = rec.timers.Schedule(now.Add(agentPollInterval), func() {
+		rec.awaitTimer = rec.timers.Schedule(now.Add(agents.PollInterval), func() {
 			rec.awaitTimer = nil
 			rec.reconsiderServices()
 		})
@@ -180,19 +147,11 @@ func (rec *recoverer) refuseBesideConflict(now time.Time, sv *Service, n *placem
 		sv.refuse(now, n.Agent, n.Host, "it has volumes of this service that may be current: see `muster cluster recovery`")
 }
 
-// markLaunched records that an instance's volumes may get new writes, so that no sighting replaces them by itself.
-func (rec *recoverer) markLaunched(i *Instance) {
-	if f := rec.current.SightingOf(i.ID()); f != nil && !f.InUse {
-		f.InUse = true
-		rec.write(sightingKeys+f.ID(), f)
-	}
-}
-
 // A recovered state can lack the pool, label or approved attribute for which a global service was started on a node. An
 // adopted task therefore keeps running until its node has matched once, or a user decides. It is never restarted there.
 
 // holdUnmatched reports whether an instance stays on a node that does not match. It records the first match.
-func (rec *recoverer) holdUnmatched(sv *Service, i *Instance, m member, matches bool) bool {
+func (rec *recoverer) holdUnmatched(sv *Service, i *Instance, m agents.Member, matches bool) bool {
 	f := rec.current.SightingOf(i.ID())
 	if !f.RunsUnmatched(i) {
 		return false
@@ -208,22 +167,23 @@ func (rec *recoverer) holdUnmatched(sv *Service, i *Instance, m member, matches 
 	return f.Unmatched
 }
 
-func (rec *recoverer) describeUnmatched(sv *Service) []Difference {
+func (rec *recoverer) describeUnmatched(sv *Service) []recovery.Difference {
 	held := slices.DeleteFunc(rec.current.SightingsOf(sv.id, recovery.Decided), func(f *recovery.Sighting) bool {
-		_, admitted := rec.agentTable.byID[f.Agent]
+		_, admitted := rec.agentTable.ByID[f.Agent]
 		return !admitted || !f.RunsUnmatched(sv.Instances[f.Task])
 	})
 	if len(held) == 0 || !sv.App.IsGlobal() {
 		return nil
 	}
-	d := NewDifference(UnmatchedNode, sv.id, "%s runs on nodes that its pools or constraints exclude, and will not "+
-		"restart there: %s", sv.id, hostsOf(held))
+	d := recovery.NewDifference(recovery.UnmatchedNode, sv.id,
+		"%s runs on nodes that its pools or constraints exclude, and will not "+
+			"restart there: %s", sv.id, hostsOf(held))
 	d.Remedy = "repeat your later changes to pools, labels, node settings or constraints"
-	d.Discard, d.discard = "stop these instances, and keep their volumes", func(time.Time) {
+	d.Discard, d.OnDiscard = "stop these instances, and keep their volumes", func(time.Time) {
 		for _, f := range held {
 			f.Unmatched = false
 			rec.storeSighting(f)
 		}
 	}
-	return []Difference{d}
+	return []recovery.Difference{d}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/instance"
+	"muster/node/frameworks/recovery"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -128,15 +128,16 @@ func (rec *recoverer) acceptImages(sv *Service, index int) {
 	}
 }
 
-func (rec *recoverer) describeImageConflicts(sv *Service) []Difference {
+func (rec *recoverer) describeImageConflicts(sv *Service) []recovery.Difference {
 	conflicts := rec.imageConflicts(sv)
 	if len(conflicts) == 0 {
 		return nil
 	}
-	d := NewDifference(ImageConflict, sv.id, "%s may have run a newer image than the stored one on %s, "+
-		"so those instances do not restart", sv.id, hostsOf(conflicts))
+	d := recovery.NewDifference(recovery.ImageConflict, sv.id,
+		"%s may have run a newer image than the stored one on %s, "+
+			"so those instances do not restart", sv.id, hostsOf(conflicts))
 	d.Remedy = "if it has, run the service's current file, or `muster service restart --pull " + sv.id + "`"
-	d.Discard, d.discard = "use the stored image, although it may be older than the data", func(time.Time) {
+	d.Discard, d.OnDiscard = "use the stored image, although it may be older than the data", func(time.Time) {
 		for _, f := range conflicts {
 			rec.acceptImages(sv, rec.indexOfSighting(f))
 		}
@@ -146,7 +147,7 @@ func (rec *recoverer) describeImageConflicts(sv *Service) []Difference {
 		for _, pin := range pins {
 			names = append(names, fmt.Sprintf("%s@%.80s", pin.Name, pin.Digest))
 		}
-		d.Confirm, d.confirm = "use the reported "+ListNames(names)+" for all instances", func(time.Time) error {
+		d.Confirm, d.OnConfirm = "use the reported "+ListNames(names)+" for all instances", func(time.Time) error {
 			for _, pin := range pins {
 				stored := sv.pinsOf(sv.Active).Find(pin.Name)
 				sv.storePin(sv.Active, pin)
@@ -160,5 +161,5 @@ func (rec *recoverer) describeImageConflicts(sv *Service) []Difference {
 			return nil
 		}
 	}
-	return []Difference{d}
+	return []recovery.Difference{d}
 }

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -41,7 +41,7 @@ func (w *pinWorld) expectNext(want string) {
 	if !w.s.recoverer.refuseForRecovery(w.now, sv, 0, "agent-a", "a") {
 		got = sv.pinsOf(sv.Active).Find("web:prod").Digest
 	}
-	listed := slices.ContainsFunc(w.s.Differences(nil), func(d Difference) bool { return d.Kind == ImageConflict })
+	listed := slices.ContainsFunc(w.s.Differences(nil), func(d recovery.Difference) bool { return d.Kind == recovery.ImageConflict })
 	if got != want || listed != (want == "") {
 		w.t.Errorf("the next digest is %q, want %q; a difference is listed: %t", got, want, listed)
 	}
@@ -73,7 +73,7 @@ func TestWorkersDigestNeedsAConfirmation(t *testing.T) {
 	for confirm, want := range map[bool]string{true: "two", false: "one"} {
 		w := recoverWithImage(t, newerPin, true)
 		w.expectNext("")
-		if _, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(ImageConflict, "/web"), confirm, nil); err != nil {
+		if _, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(recovery.ImageConflict, "/web"), confirm, nil); err != nil {
 			t.Fatal(err)
 		}
 		w.take()
@@ -101,7 +101,7 @@ func TestRecoveryHoldsAStoppedInstanceWithAPinnedImage(t *testing.T) {
 		`"volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}]}}`)
 	w.launch()
 	w.play("> offer a" + moveResources)
-	i := w.s.services["/web"].residentAt(0)
+	i := w.s.services["/web"].volume.InstanceAt(0)
 	moveWorld{world: w.world}.recoverState()
 	w.s.recoverer.current.Discovered = true
 	w.s.survey(w.now, placement.Inventory{
@@ -111,7 +111,7 @@ func TestRecoveryHoldsAStoppedInstanceWithAPinnedImage(t *testing.T) {
 		},
 	})
 	w.expectNext("")
-	if _, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(ImageConflict, "/web"), false, nil); err != nil {
+	if _, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(recovery.ImageConflict, "/web"), false, nil); err != nil {
 		t.Fatal(err)
 	}
 	w.expectNext("one")

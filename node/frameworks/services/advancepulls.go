@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -19,105 +20,76 @@ type advancePull struct {
 	finished   time.Time // when that has ended
 }
 
+// advancePullInterval is how often the pulls are compared with the standby copies.
+const advancePullInterval = 3 * time.Second
+
 // pullInAdvance starts the pulls that the standby copies need. It repeats each one, because a node that runs out of
 // space evicts even retained images.
 func (s *Scheduler) pullInAdvance() {
-	ids := map[string]bool{}
-	for id := range s.standbys.watched {
-		ids[id] = true
-		for _, u := range s.volumeIndex.users[id] {
-			if u.service != nil && u.service.Active != nil {
-				ids[u.service.id] = true
-			}
-		}
+	if !s.images.pulling {
+		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		sv := s.services[id]
-		if sv == nil || !s.images.pulling || len(sv.lookups) > 0 {
+	wanted := s.storage.RecoveryAgents()
+	maps.DeleteFunc(s.images.advancePulls, func(id string, _ map[string]*advancePull) bool { return wanted[id] == nil })
+
+	for _, id := range slices.Sorted(maps.Keys(wanted)) {
+		if sv := s.services[id]; sv != nil && len(sv.lookups) > 0 {
 			continue
 		}
-		wanted := sv.recoveryAgents()
-		for _, v := range sv.trackedVolumes() {
-			if sv.Active != nil && sv.Active.Instances > 0 {
-				maps.Copy(wanted, v.recoveryAgents())
-			}
-		}
-		maps.DeleteFunc(sv.advancePulls, func(agent string, p *advancePull) bool {
-			return !wanted[agent] || p.definition != sv.advanceDefinition()
+		maps.DeleteFunc(s.images.advancePulls[id], func(agent string, p *advancePull) bool {
+			return !wanted[id][agent] || p.definition != s.advanceDefinition(id)
 		})
-		for _, agent := range slices.Sorted(maps.Keys(wanted)) {
-			s.startAdvancePull(sv, agent)
+		for _, agent := range slices.Sorted(maps.Keys(wanted[id])) {
+			s.images.startAdvancePull(id, agent)
 		}
 	}
 }
 
-// recoveryAgents returns the agents on which a service's instances would continue from their standby copies.
-func (sv *Service) recoveryAgents() map[string]bool {
-	agents := map[string]bool{}
-	if !sv.wantsStandby() || sv.App.IsGlobal() {
-		return agents
-	}
-	for _, c := range sv.copies.byID {
-		if i := sv.sourceOf(c); i != nil && !i.Spare {
-			if target, _ := sv.chooseRecoveryNode(i, c.Copy.Agent); target != nil {
-				agents[target.Agent] = true
-			}
-		}
-	}
-	return agents
-}
-
-// advanceTasks returns the images that a service pulls in advance. A tracked volume pulls those of its jobs, apart from
-// the ones whose credentials only the job may read.
-func (sv *Service) advanceTasks() (tasks []*mesos.TaskInfo) {
-	if sv.volume == nil {
+// advanceTasks returns the images that are pulled in advance for a service, or for the jobs of a group volume.
+func (s *state) advanceTasks(id string) []*mesos.TaskInfo {
+	if sv := s.services[id]; sv != nil {
 		return sv.pinnedImageTasks(sv.Active)
 	}
-	for _, u := range sv.users() {
-		if u.service == nil && u.app.Image() != "" && u.app.Container.Docker.PullConfig == nil {
-			tasks = append(tasks, placement.ImageTasks(u.app)...)
-		}
-	}
-	return tasks
+	return s.storage.JobImages(id)
 }
 
 // advanceDefinition returns a text that changes with advanceTasks.
-func (sv *Service) advanceDefinition() (text string) {
-	if sv.volume == nil {
+func (s *state) advanceDefinition(id string) (text string) {
+	if sv := s.services[id]; sv != nil {
 		return sv.Active.VersionInfo.LastConfigChange
 	}
-	for _, t := range sv.advanceTasks() {
+	for _, t := range s.advanceTasks(id) {
 		image, _ := placement.ImageOf(t)
 		text += image + " "
 	}
 	return text
 }
 
-func (s *state) startAdvancePull(sv *Service, agent string) {
-	p := sv.advancePulls[agent]
+func (im *images) startAdvancePull(id, agent string) {
+	p := im.advancePulls[id][agent]
 	if p == nil {
-		p = &advancePull{definition: sv.advanceDefinition()}
-		setKey(&sv.advancePulls, agent, p)
+		p = &advancePull{definition: im.advanceDefinition(id)}
+		byAgent := im.advancePulls[id]
+		setKey(&byAgent, agent, p)
+		im.advancePulls[id] = byAgent
 	}
 	delay := maxPullRetry
 	if p.pulled {
 		delay = pullRetention
 	}
-	if p.running != nil || s.lastSettled.Sub(p.finished).Abs() < delay {
+	if p.running != nil || im.lastSettled.Sub(p.finished).Abs() < delay {
 		return
 	}
-	if tasks := sv.advanceTasks(); len(tasks) > 0 {
-		p.running = &Pull{Service: sv.id, Agent: agent, Tasks: tasks}
-		s.emit(Event{Pull: p.running})
+	if tasks := im.advanceTasks(id); len(tasks) > 0 {
+		p.running = &Pull{Service: id, Agent: agent, Tasks: tasks}
+		im.emit(Event{Pull: p.running})
 	}
 }
 
 // advancePullOf returns nil unless a pull is the running attempt of an advance pull.
 func (s *Scheduler) advancePullOf(pull *Pull) *advancePull {
-	if sv := s.services[pull.Service]; sv != nil {
-		if p := sv.advancePulls[pull.Agent]; p != nil && p.running == pull {
-			return p
-		}
+	if p := s.images.advancePulls[pull.Service][pull.Agent]; p != nil && p.running == pull {
+		return p
 	}
 	return nil
 }
@@ -127,4 +99,17 @@ func (p *advancePull) finish(now time.Time, err error) {
 	if err != nil {
 		p.failure = shortCause(err.Error())
 	}
+}
+
+// missingImage returns why a node lacks the images that are pulled in advance for an ID, or two empty strings.
+func (im *images) missingImage(id string, target *placement.Node) (obstacle, remedy string) {
+	switch p := im.advancePulls[id][target.Agent]; {
+	case !im.pulling, len(im.advanceTasks(id)) == 0:
+	case p != nil && p.definition == im.advanceDefinition(id) && p.failure != "":
+		return fmt.Sprintf("%s has failed to pull the image: %s", target.Host, p.failure),
+			"make the image available to that node; the pull is retried every minute"
+	case p == nil || p.definition != im.advanceDefinition(id) || !p.pulled:
+		return target.Host + " is pulling the image", ""
+	}
+	return "", ""
 }

@@ -3,6 +3,7 @@ package services
 import (
 	"slices"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 )
@@ -41,14 +42,14 @@ func (sv *Service) leavesForArchitecture(agent string) bool {
 		return false
 	}
 
-	sv.refreshAgents()
-	current, known := sv.agentTable.byID[agent]
+	sv.agentTable.Refresh()
+	current, known := sv.agentTable.ByID[agent]
 	if !known || images.Mismatch(current.Node) == "" {
 		return false
 	}
 	matches := placement.Matcher(a)
-	return slices.ContainsFunc(sv.agentTable.list(), func(m member) bool {
-		return m.state == agentActive && matches(m.Node) && images.Mismatch(m.Node) == ""
+	return slices.ContainsFunc(sv.agentTable.List(), func(m agents.Member) bool {
+		return m.State == agents.Active && matches(m.Node) && images.Mismatch(m.Node) == ""
 	})
 }
 

@@ -3,14 +3,14 @@ package services
 import (
 	"slices"
 
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 )
 
 // An instance stays ready until the leader marks its node unreachable, which takes more than a minute. This file
 // defines which ready instances can be relied on in the meantime.
 
 // available reports whether an instance is ready and its node responds. Status reports count the same instances.
-func (sv *Service) available(i *Instance) bool { return sv.ready(i) && sv.responds(i.Agent) }
+func (sv *Service) available(i *Instance) bool { return sv.ready(i) && sv.agentTable.Responds(i.Agent) }
 
 // coversStop reports whether an instance counts toward the floor when another one is to stop.
 func (sv *Service) coversStop(i *Instance) bool { return !i.Unproven && sv.confirmedReady(i) }
@@ -31,22 +31,21 @@ func (sv *Service) isBehind(i *Instance) bool {
 		return false
 	}
 	a := sv.definitionOf(i)
-	return a != nil && len(a.ReadinessChecks) > 0 && a.ReadinessChecks[0].Protocol == "COMMAND" && sv.responds(i.Agent)
+	return a != nil && len(a.ReadinessChecks) > 0 && a.ReadinessChecks[0].Protocol == "COMMAND" &&
+		sv.agentTable.Responds(i.Agent)
 }
 
 // vanished reports whether a healthy instance is on a temporary node that has stopped responding. That is no fault.
 func (sv *Service) vanished(i *Instance) bool {
-	return sv.passesChecks(i) && !sv.responds(i.Agent) && sv.isTemporary(i.Agent)
+	return sv.passesChecks(i) && !sv.agentTable.Responds(i.Agent) && sv.agentTable.IsTemporary(i.Agent)
 }
-
-func (s *state) responds(agent string) bool { return !s.unresponsiveAgents()[agent] }
 
 // excludeUnresponsive extends a Request.Exclude, which may be nil. The leader offers an unresponsive node until its
 // timeout. An instance that is launched there would wait until the node is unreachable, which an outage delays.
 func (s *state) excludeUnresponsive(exclude func(agent string) string) func(agent string) string {
 	return func(agent string) string {
 		switch {
-		case !s.responds(agent):
+		case !s.agentTable.Responds(agent):
 			return "the node does not respond"
 		case exclude != nil:
 			return exclude(agent)
@@ -54,18 +53,6 @@ func (s *state) excludeUnresponsive(exclude func(agent string) string) func(agen
 		return ""
 	}
 }
-
-// unresponsiveAgents returns the agents whose nodes do not respond. It reads them on first use after resetLiveness, so
-// an event that stops no instance does not pay for the offline nodes. The caller must not modify the result.
-func (s *state) unresponsiveAgents() map[string]bool {
-	if t := &s.agentTable; !t.livenessRead {
-		t.unresponsive, t.livenessRead = s.policy.Unresponsive(), true
-	}
-	return s.agentTable.unresponsive
-}
-
-// resetLiveness must be called before each round of decisions or status reports.
-func (s *state) resetLiveness() { s.agentTable.livenessRead = false }
 
 // countInstances returns how many instances in the lists satisfy match.
 func countInstances(match func(*Instance) bool, lists ...[]*Instance) (n int) {

@@ -10,7 +10,8 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
@@ -36,7 +37,7 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	var s *Scheduler
 	now := time.Date(2026, 1, 1, 2, 0, 0, 0, time.UTC)
 	// advance stores the scheduler's writes, lets time pass, and returns the state of the backup.
-	advance := func(by time.Duration, failover bool) BackupStatus {
+	advance := func(by time.Duration, failover bool) storage.BackupStatus {
 		t.Helper()
 		if s != nil {
 			writes, _, _ := s.TakeOutput()
@@ -51,7 +52,7 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 		}
 		now = now.Add(by)
 		s.Tick(now)
-		return s.Backups()[0]
+		return s.Storage().Backups()[0]
 	}
 	if b := advance(0, true); b.Due || !b.Next.Equal(now.Add(time.Hour)) {
 		t.Fatalf("at 2:00: got %+v, want the next backup at 3:00", b)
@@ -59,14 +60,14 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	if !advance(time.Hour, false).Due || !advance(time.Minute, true).Due {
 		t.Fatal("the backup is not due at 3:00, or not after a failover")
 	}
-	s.FinishBackup(now, "/db", 0, protection.BackupResult{Time: now, Location: "first"})
+	s.Storage().FinishBackup(now, "/db", 0, protection.BackupResult{Time: now, Location: "first"})
 	if b := advance(-10*time.Minute, true); b.Due || advance(time.Hour, false).Due {
 		t.Fatal("the backup is repeated after the clock was set back")
 	}
 	if !advance(72*time.Hour, true).Due {
 		t.Fatal("no backup is due after three days without a leader")
 	}
-	s.FinishBackup(now, "/db", 0, protection.BackupResult{Error: "disk full"})
+	s.Storage().FinishBackup(now, "/db", 0, protection.BackupResult{Error: "disk full"})
 	if b := advance(time.Minute, true); !b.Due || b.Error != "disk full" || b.Location != "first" {
 		t.Errorf("after a failure: got %+v, want it due, with the error and the last successful backup", b)
 	}
@@ -76,35 +77,19 @@ func TestBackupResultsHaveTheirOwnEntries(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes a b c d e")
 	w.createBackedUp("global", "wait")
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], nil)
 	w.steps("offer a,b,c,d,e"+moveResources, "is db#1 RUNNING")
 	last := ""
 	for _, location := range []string{"first", "second"} {
 		w.steps("wait 61s")
-		if due, _ := w.s.RunnableBackups(); len(due) != 1 || due[0].Location != last {
+		if due, _ := w.s.Storage().RunnableBackups(); len(due) != 1 || due[0].Location != last {
 			t.Fatalf("got the backups %+v, want one after %q", due, last)
 		}
-		w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Location: location})
+		w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{Location: location})
 		if writes, _, _ := w.s.TakeOutput(); len(writes) != 1 || writes[0].GetKey() != "result/0/db" {
 			t.Errorf("got the writes %v, want only the result", writes)
 		}
 		last = location
-	}
-}
-
-func TestReplacedBackupResultsAreStored(t *testing.T) {
-	w := newWorld(t)
-	w.s.backups.records["/db"] = &backupRecord{
-		Backups: protection.Backups{Instances: map[int]*protection.BackupResult{0: {}, 1: {}}},
-	}
-	w.s.backups.replaceResults("/db", map[int]*protection.BackupResult{0: {Due: true}})
-	stored := map[string]string{"result/0/db": "{}", "result/1/db": "{}"}
-	writes, _, _ := w.s.TakeOutput()
-	for _, e := range writes {
-		stored[e.GetKey()] = string(e.GetValue())
-	}
-	if stored["result/0/db"] != `{"due":true}` || stored["result/1/db"] != "" {
-		t.Errorf("got %q, want index 0 due and index 1 deleted", stored)
 	}
 }
 
@@ -118,7 +103,7 @@ func TestSlowRoundOfBackupsStarvesNoInstance(t *testing.T) {
 	if len(w.s.services["/db"].global.waiting) != len(hosts) {
 		t.Error("a node stopped waiting after its launch was refused")
 	}
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], nil)
 	for n, host := range hosts {
 		sites["agent-"+host] = "shared"
 		w.steps("offer "+host+moveResources, fmt.Sprintf("is db#%d RUNNING", n+1))
@@ -126,9 +111,9 @@ func TestSlowRoundOfBackupsStarvesNoInstance(t *testing.T) {
 	done := map[int]bool{}
 	for range hosts {
 		w.steps("wait 61s")
-		due, _ := w.s.RunnableBackups()
-		w.s.FinishBackup(w.now, "/db", due[0].Index, protection.BackupResult{Time: w.now})
-		w.s.RunnableBackups()
+		due, _ := w.s.Storage().RunnableBackups()
+		w.s.Storage().FinishBackup(w.now, "/db", due[0].Index, protection.BackupResult{Time: w.now})
+		w.s.Storage().RunnableBackups()
 		done[due[0].Index] = true
 	}
 	if len(done) != len(hosts) {

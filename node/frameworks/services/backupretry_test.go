@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 // newDueWorld has a backup of /db due, and no further one scheduled for months.
@@ -17,13 +18,13 @@ func newDueWorld(t *testing.T) moveWorld {
 }
 
 func (w moveWorld) backupRuns() bool {
-	runnable, _ := w.s.RunnableBackups()
+	runnable, _ := w.s.Storage().RunnableBackups()
 	return len(runnable) > 0
 }
 
 func (w moveWorld) finishBackup(location string, sameDisk bool) {
-	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{
-		Source: w.s.Backups()[0].Instance, Time: w.now, Location: location, Lineage: location, SameDisk: sameDisk,
+	w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{
+		Source: w.s.Storage().Backups()[0].Instance, Time: w.now, Location: location, Lineage: location, SameDisk: sameDisk,
 	})
 }
 
@@ -32,7 +33,7 @@ func TestFailedBackupIsRetriedWithBackoffAndOneWrite(t *testing.T) {
 	for end := w.now.Add(3 * time.Hour); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		if w.s.Tick(w.now); w.backupRuns() {
 			attempts++
-			w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Error: fmt.Sprint("failure ", attempts)})
+			w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{Error: fmt.Sprint("failure ", attempts)})
 		}
 		entries, _, _ := w.s.TakeOutput()
 		writes += len(entries)
@@ -50,9 +51,9 @@ func TestBackupWaitsOutsideTheQueueUntilItsNodeReturns(t *testing.T) {
 		w, offline := newDueWorld(t), map[string]bool{"agent-a": true}
 		w.cluster.Unresponsive = func() map[string]bool { return offline }
 		for range failures {
-			w.s.PostponeBackup(w.now, "/db", 0)
+			w.s.Storage().PostponeBackup(w.now, "/db", 0)
 		}
-		if w.steps("wait 2m"); w.backupRuns() || !w.s.Backups()[0].Offline {
+		if w.steps("wait 2m"); w.backupRuns() || !w.s.Storage().Backups()[0].Offline {
 			t.Fatalf("after %d failures: the backup does not wait for its node", failures)
 		}
 		clear(offline)
@@ -68,48 +69,48 @@ func TestBackupOnTheSameDiskDoesNotCount(t *testing.T) {
 	safe := w.now
 	w.steps("wait 1m")
 	w.finishBackup("unmounted", true)
-	if w.steps("wait 30s"); !w.backupRuns() || w.s.Backups()[0].Due || !w.s.Backups()[0].Restorable.Equal(safe) {
-		t.Errorf("got %+v, want a check for another disk, and only the earlier backup to count", w.s.Backups())
+	if w.steps("wait 30s"); !w.backupRuns() || w.s.Storage().Backups()[0].Due || !w.s.Storage().Backups()[0].Restorable.Equal(safe) {
+		t.Errorf("got %+v, want a check for another disk, and only the earlier backup to count", w.s.Storage().Backups())
 	}
 }
 
 func TestBackupsFollowRestoreAndRevert(t *testing.T) {
 	w := newDueWorld(t)
 	w.finishBackup("tuesday", false)
-	tuesday, monday, original := w.now, w.now.Add(-24*time.Hour), w.s.Backups()[0].Instance
+	tuesday, monday, original := w.now, w.now.Add(-24*time.Hour), w.s.Storage().Backups()[0].Instance
 	want := func(location string, taken time.Time) {
 		t.Helper()
 		w.steps("wait 1s", "lead")
-		q, live := w.s.LiveBranch("/db", 0)
-		if live.Location != location || !w.s.Backups()[0].Restorable.Equal(taken) || q.Since.Before(tuesday) || !w.backupRuns() {
+		q, live := w.s.Storage().LiveBranch("/db", 0)
+		if live.Location != location || !w.s.Storage().Backups()[0].Restorable.Equal(taken) || q.Since.Before(tuesday) || !w.backupRuns() {
 			t.Fatalf("got %+v and %+v, want the backup %s, and another one due", q, live, location)
 		}
 	}
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	w.must(w.s.ReportMove(w.now, protection.MoveReport{
-		ID: w.move().ID, Attempt: w.move().Attempt, Outcome: protection.Copied,
-		Transfer: protection.Transfer{Archive: "monday", BackupTime: monday},
+	w.must(w.s.Storage().ReportMove(w.now, storage.MoveReport{
+		ID: w.move().ID, Attempt: w.move().Attempt, Outcome: storage.Copied,
+		Transfer: storage.Transfer{Archive: "monday", BackupTime: monday},
 	}))
 	w.steps("is db#1 KILLED")
-	w.report(protection.Finalized)
-	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Source: original, Location: "late"})
+	w.report(storage.Finalized)
+	w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{Source: original, Location: "late"})
 	want("monday", monday)
 
 	w.finishBackup("branch", false)
-	w.must(w.s.RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)}))
-	w.report(protection.Copied)
-	w.report(protection.Finalized)
+	w.must(w.s.Storage().RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)}))
+	w.report(storage.Copied)
+	w.report(storage.Finalized)
 	want("tuesday", tuesday)
 }
 
 func TestManualBackupRetriesTheFailedScheduledOne(t *testing.T) {
 	w := newDueWorld(t)
-	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Error: "disk full"})
+	w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{Error: "disk full"})
 	if w.steps("wait 1s"); w.backupRuns() {
 		t.Fatal("the failed backup has no backoff")
 	}
-	w.s.RecordManualBackup("/db", 0, protection.BackupResult{Source: w.s.Backups()[0].Instance, Time: w.now})
+	w.s.Storage().RecordManualBackup("/db", 0, protection.BackupResult{Source: w.s.Storage().Backups()[0].Instance, Time: w.now})
 	if w.steps("wait 1s"); !w.backupRuns() {
 		t.Error("the failure is reported until the backoff ends")
 	}

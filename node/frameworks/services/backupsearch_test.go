@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/offers/extension/generation"
 	"muster/offers/extension/pool"
@@ -26,12 +27,12 @@ func inRebuiltCluster(t *testing.T, onLoss string, test func(moveWorld)) {
 			w.steps("nodes b")
 			w.members[0].Info.Hostname = new("a")
 			w.createBackedUp(mode, onLoss)
-			outdated := w.s.BackupSearches()[0]
+			outdated := w.s.Storage().BackupSearches()[0]
 			outdated.Backup.To = "/elsewhere"
-			w.s.FinishBackupSearch(w.now, outdated, nil)
+			w.s.Storage().FinishBackupSearch(w.now, outdated, nil)
 			w.steps("lead")
 			w.wantStart("b:a", false)
-			w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "a"}, {Node: "a"}})
+			w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], []backups.Backup{{Node: "a"}, {Node: "a"}})
 			w.wantStart("b:a", false)
 			w.steps("lead")
 			test(w)
@@ -56,9 +57,9 @@ func TestNewServiceWithBackupsFollowsOnLoss(t *testing.T) {
 
 func TestNewServiceWithBackupsStartsEmptyAfterAWipe(t *testing.T) {
 	inRebuiltCluster(t, "", func(w moveWorld) {
-		w.must(w.s.WipeVolumes(w.now, w.s.Backups()[0].Instance, nil))
-		if w.wantStart("b:a", true); len(w.s.Volumes(nil)) != 1 {
-			w.t.Errorf("got %+v, want only the new volume", w.s.Volumes(nil))
+		w.must(w.s.Storage().WipeVolumes(w.now, w.s.Storage().Backups()[0].Instance, nil))
+		if w.wantStart("b:a", true); len(w.s.Storage().Volumes(nil)) != 1 {
+			w.t.Errorf("got %+v, want only the new volume", w.s.Storage().Volumes(nil))
 		}
 	})
 }
@@ -71,8 +72,8 @@ func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
 	w.createBackedUp("replicated", "")
 	w.wantStart("a", true)
 
-	w.s.backups.records["/db"].Instances = nil // it is deleted again before its first backup
-	w.steps("stop /db force", "is db#2 KILLED", "lead")
+	delete(w.entries, "result/0/db") // it is deleted again before its first backup
+	w.steps("lead", "stop /db force", "is db#2 KILLED", "lead")
 	w.createBackedUp("replicated", "")
 	w.wantStart("a", true)
 }
@@ -97,10 +98,10 @@ func TestBackupSearchWaitsForTheNodesAfterARecovery(t *testing.T) {
 	w.steps("nodes b")
 	w.recoverState()
 	w.createBackedUp("replicated", "restore")
-	if w.steps("wait 1s"); len(w.s.BackupSearches()) > 0 {
+	if w.steps("wait 1s"); len(w.s.Storage().BackupSearches()) > 0 {
 		t.Error("the search has started before unknown nodes could report")
 	}
-	if w.steps("wait 1m", "wait 1s"); len(w.s.BackupSearches()) != 1 {
+	if w.steps("wait 1m", "wait 1s"); len(w.s.Storage().BackupSearches()) != 1 {
 		t.Error("the search has not started after the discovery period")
 	}
 }
@@ -110,13 +111,13 @@ func TestFoundBackupsAreNotRestoredUntilTheNodesHaveReported(t *testing.T) {
 		w := moveWorld{newWorld(t)}
 		w.steps("nodes b")
 		w.createBackedUp(mode, "restore")
-		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "b"}})
+		w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], []backups.Backup{{Node: "b"}})
 		w.recoverState()
-		if w.steps("wait 1s", "offer b"+moveResources); len(w.s.Moves()) > 0 {
+		if w.steps("wait 1s", "offer b"+moveResources); len(w.s.Storage().Moves()) > 0 {
 			t.Errorf("%s: a restore has started, although another node may run the instance", mode)
 		}
-		if w.wantStart("b", false); len(w.s.Moves()) != 1 {
-			t.Errorf("%s: got the moves %+v, want the restore", mode, w.s.Moves())
+		if w.wantStart("b", false); len(w.s.Storage().Moves()) != 1 {
+			t.Errorf("%s: got the moves %+v, want the restore", mode, w.s.Storage().Moves())
 		}
 	}
 }
@@ -126,7 +127,7 @@ func TestServiceThatWasWipedIgnoresItsManualBackups(t *testing.T) {
 		w := moveWorld{newWorld(t)}
 		w.steps("nodes a")
 		w.createBackedUp("replicated", "")
-		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+		w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], nil)
 		w.steps("offer a"+moveResources, "is db#1 RUNNING", deletion[0], deletion[1], "lead")
 		w.createBackedUp("replicated", "")
 		w.wantStart("a", true)
@@ -145,13 +146,13 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes a")
 	w.createBackedUp("replicated", "")
-	w.s.backups.records["/db"].SearchTimedOut = w.now // as a leader of 0.7.0 does
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.reloadWith(backupKeys+"/db", "searchTimedOut", w.now) // as a leader of 0.7.0 does
+	w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "lead", "is db#1 RUNNING", "wait 61s")
-	if w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{}); w.s.Backups()[0].Warning == "" {
+	if w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{}); w.s.Storage().Backups()[0].Warning == "" {
 		t.Error("there is no warning after a failover and a backup")
 	}
-	if w.steps("wait 25h"); w.s.Backups()[0].Warning != "" {
+	if w.steps("wait 25h"); w.s.Storage().Backups()[0].Warning != "" {
 		t.Error("the warning has not expired")
 	}
 }
@@ -162,7 +163,7 @@ func TestUnreadableStoreFailsTheDeployment(t *testing.T) {
 		w.steps("nodes a")
 		w.createBackedUp("replicated", "")
 		verdict := func() *Verdict { return w.s.Summary(w.now, "/db").Verdict }
-		w.s.FailBackupSearch(w.now, w.s.BackupSearches()[0], "no such directory", permanent)
+		w.s.Storage().FailBackupSearch(w.now, w.s.Storage().BackupSearches()[0], "no such directory", permanent)
 		if verdict().Failed() != permanent {
 			t.Errorf("permanent: %v: got %+v at first", permanent, verdict())
 		}
@@ -182,7 +183,7 @@ func TestUnreadableStoreFailsTheDeployment(t *testing.T) {
 			t.Errorf("a repeated deployment has failed without another attempt: %+v", verdict())
 		}
 
-		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+		w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], nil)
 		w.wantStart("a", true)
 		if verdict().Failed() {
 			t.Errorf("got %+v after the search", verdict())
@@ -201,7 +202,7 @@ func TestSearchDistrustsConfinedNodesThatCannotRunTheService(t *testing.T) {
 	w.steps("lead", `run :: {"id":"/db","cmd":"serve","constraints":[["hostname","IS","a"]],
 		"backup":{"schedule":"* * * * *","to":"/backups"},
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`)
-	search := w.s.BackupSearches()[0]
+	search := w.s.Storage().BackupSearches()[0]
 	if len(search.Nodes) != 3 {
 		t.Fatalf("got %v, want all nodes", search.Nodes)
 	}
@@ -221,22 +222,25 @@ func TestUntrustedLatestBackupWaitsForAUser(t *testing.T) {
 				w.createBackedUp(mode, "restore")
 				latest := backups.Backup{Node: "b", Time: w.now}
 				trusted := map[string][]backups.Backup{"restore": {{Node: "b"}}, "automatic": {latest}}[outcome]
-				w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], trusted, latest)
+				w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], trusted, latest)
+				w.seed++ // otherwise the new volumes get the ID of the lost copy
 				w.steps("lead")
-				if w.wantStart("b", false); (len(w.s.Moves()) > 0) != (outcome == "automatic") {
-					t.Fatalf("got the moves %+v", w.s.Moves())
+				if w.wantStart("b", false); (len(w.s.Storage().Moves()) > 0) != (outcome == "automatic") {
+					t.Fatalf("got the moves %+v", w.s.Storage().Moves())
 				}
 				switch outcome {
 				case "wipe":
-					w.must(w.s.WipeVolumes(w.now, w.s.Backups()[0].Instance, nil))
+					w.must(w.s.Storage().WipeVolumes(w.now, w.s.Storage().Backups()[0].Instance, nil))
 				case "restore":
 					w.restore("b")
 					w.wantStart("b", false)
 					fallthrough
 				default:
-					w.report(protection.Copied)
+					w.report(storage.Copied)
 				}
-				if w.wantStart("b", true); w.s.services["/db"].residentAt(0).ManualRestore {
+				w.wantStart("b", true)
+				key := w.keyOfCopy(w.s.services["/db"].volume.InstanceAt(0).ID())
+				if w.storedFields(key)["manualRestore"] != nil {
 					t.Error("onLoss is still disabled")
 				}
 			})
@@ -249,9 +253,9 @@ func TestGlobalServiceFindsBackupsOfAHostWithReplacedCharacters(t *testing.T) {
 	w.steps("nodes b")
 	w.members[0].Info.Hostname = new("shop_1")
 	w.createBackedUp("global", "restore")
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
+	w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
 	w.wantStart("b:shop_1", false)
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.wantStart("b:shop_1", true)
 }
 
@@ -259,15 +263,15 @@ func TestOnlyAbsentHostsCountTowardTheSearchLimit(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes b")
 	w.createBackedUp("global", "")
-	search, listed := w.s.BackupSearches()[0], []backups.Backup{{Node: "b"}}
+	search, listed := w.s.Storage().BackupSearches()[0], []backups.Backup{{Node: "b"}}
 	for n := range protection.MaxFoundInstances {
 		listed = append(listed, backups.Backup{Node: fmt.Sprint("x", n)})
 	}
 	w.must(search.CheckHosts(listed))
 	otherMode := search
 	otherMode.Global = false
-	w.s.FinishBackupSearch(w.now, otherMode, nil) // must be ignored
-	w.s.FinishBackupSearch(w.now, search, nil, listed...)
+	w.s.Storage().FinishBackupSearch(w.now, otherMode, nil) // must be ignored
+	w.s.Storage().FinishBackupSearch(w.now, search, nil, listed...)
 	if w.wantStart("b", false); len(w.s.services["/db"].Instances) != len(listed) {
 		t.Errorf("got %d instances, want one for each of %d hosts", len(w.s.services["/db"].Instances), len(listed))
 	}
@@ -278,9 +282,9 @@ func TestEveryInstanceOfALargeServiceWaitsForItsBackup(t *testing.T) {
 	w.steps("nodes b")
 	w.steps(`run :: {"id":"/db","cmd":"serve","instances":1001,"backup":{"schedule":"* * * * *","to":"/backups"},
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`)
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Index: 1000}, {Index: 1001}})
-	if sv := w.s.services["/db"]; sv.residentAt(1000) == nil || sv.residentAt(1001) != nil {
-		t.Errorf("got %+v, want only instance 1000", w.s.Volumes(nil))
+	w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], []backups.Backup{{Index: 1000}, {Index: 1001}})
+	if sv := w.s.services["/db"]; sv.volume.InstanceAt(1000) == nil || sv.volume.InstanceAt(1001) != nil {
+		t.Errorf("got %+v, want only instance 1000", w.s.Storage().Volumes(nil))
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 )
 
 // During a canary update, Service.Active stays the previous definition, so scaling, crashes and drains start the
@@ -77,7 +77,8 @@ func (sv *Service) chooseCanaries(candidates []*Instance) {
 	runs := func(i *Instance) bool { return sv.isCanary(i) && i.Phase() == instance.Active }
 	slices.SortStableFunc(candidates, func(a, b *Instance) int {
 		return cmp.Or(compareBool(runs(b), runs(a)), compareBool(sv.isCanary(b), sv.isCanary(a)),
-			compareBool(a.CutOff(), b.CutOff()), compareBool(sv.responds(b.Agent), sv.responds(a.Agent)),
+			compareBool(a.CutOff(), b.CutOff()),
+			compareBool(sv.agentTable.Responds(b.Agent), sv.agentTable.Responds(a.Agent)),
 			cmp.Compare(a.Index, b.Index))
 	})
 	sv.canaryIndexes = map[int]bool{}
@@ -102,7 +103,7 @@ func (u updater) chooseGlobalCanaries(slots []*slot) {
 	matches := u.launchMatcher(u.App)
 	for _, sl := range slots {
 		if len(sl.all) > 0 && !u.isCanary(sl.all[0]) && u.global.unresolved[sl.agent] == "" &&
-			matches(u.agentTable.byID[sl.agent].Node) {
+			matches(u.agentTable.ByID[sl.agent].Node) {
 			candidates = append(candidates, sl.all[0])
 		}
 	}
@@ -213,14 +214,14 @@ func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, 
 	sv := s.services[id]
 	switch {
 	case sv == nil || sv.App == nil:
-		return nil, fmt.Errorf("app '%s' %w", id, ErrUnknown)
+		return nil, fmt.Errorf("app '%s' %w", id, definition.ErrUnknown)
 	case !sv.inCanary() || sv.deployment == nil:
-		return nil, &StateError{fmt.Sprintf("%s has no update that awaits promotion", id)}
+		return nil, &definition.StateError{Message: fmt.Sprintf("%s has no update that awaits promotion", id)}
 	case sv.inRollout():
 		return s.changeRollout(now, id, func(sv *Service) error { return sv.promoteWave(force) })
 	}
 	if ready, _ := sv.readyCanaries(); ready < sv.canariesNeeded() && !force {
-		return nil, &StateError{fmt.Sprintf(
+		return nil, &definition.StateError{Message: fmt.Sprintf(
 			"%s: only %d of %d canaries are ready; wait, roll back, or force the promotion",
 			id, ready, sv.canariesNeeded())}
 	}
@@ -236,11 +237,6 @@ func (sv *Service) promote() {
 	sv.store()
 	sv.changed[sv.id] = true
 }
-
-// StateError means that a request does not apply to a service in its current state.
-type StateError struct{ message string }
-
-func (e *StateError) Error() string { return e.message }
 
 // CanaryStatus describes an update that awaits promotion.
 type CanaryStatus struct {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 )
 
 // slot holds the instances of a service that have the same instance index. Usually there is only one. While an instance
@@ -41,7 +41,7 @@ func (sv *Service) sortedInstances() []*Instance { return sortByIndex(inScope(sc
 
 // instancesAt is like sortedInstances for one index.
 func (sv *Service) instancesAt(index int) []*Instance {
-	return sortByIndex(slices.Clone(sv.placed.atIndex[index]))
+	return sortByIndex(slices.Clone(sv.placed.AtIndex[index]))
 }
 
 func sortByIndex(list []*Instance) []*Instance {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 	"muster/offers/mesos"
 )
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/recovery"
 )
 
 // A node does not report the result of a task once a leader has acknowledged it. A one-time instance that no node
@@ -54,44 +55,45 @@ func (rec *recoverer) expectResult(i *Instance) {
 	}
 }
 
-func (rec *recoverer) describeCompletion(sv *Service) []Difference {
+func (rec *recoverer) describeCompletion(sv *Service) []recovery.Difference {
 	indexes := slices.DeleteFunc(sv.unfinishedIndexes(), func(index int) bool { return !rec.mayHaveCompleted(sv, index) })
 	if len(indexes) == 0 {
 		return nil
 	}
-	d := NewDifference(Completion, sv.id, "%s waits for confirmation to start: its restartPolicy is %s, and %d of its "+
-		"instances may have completed since the recovered state was saved", sv.id, sv.App.RestartPolicy, len(indexes))
+	d := recovery.NewDifference(recovery.Completion, sv.id,
+		"%s waits for confirmation to start: its restartPolicy is %s, and %d of its "+
+			"instances may have completed since the recovered state was saved", sv.id, sv.App.RestartPolicy, len(indexes))
 	if rec.current.Incomplete() {
 		d.Remedy = "wait until all nodes have reported"
-		return []Difference{d}
+		return []recovery.Difference{d}
 	}
 	release := func() {
 		delete(rec.current.Unfinished, sv.id)
 		rec.write(recoveryKey, rec.current)
 	}
 	d.Remedy = fmt.Sprintf("confirm this if %s is a server; otherwise check whether it has done its work", sv.id)
-	d.Confirm, d.confirm = "run these instances again", func(time.Time) error {
+	d.Confirm, d.OnConfirm = "run these instances again", func(time.Time) error {
 		release()
 		return nil
 	}
 	if sv.Active == nil || !sameConfig(sv.target(), sv.App) {
 		d.Remedy += "; if so, discard this when its dependencies are ready"
-		return []Difference{d}
+		return []recovery.Difference{d}
 	}
-	d.Discard, d.discard = "record them as completed", func(now time.Time) {
+	d.Discard, d.OnDiscard = "record them as completed", func(now time.Time) {
 		for _, index := range indexes {
 			rec.markCompleted(now, sv, index)
 		}
 		release()
 	}
-	return []Difference{d}
+	return []recovery.Difference{d}
 }
 
 func (rec *recoverer) markCompleted(now time.Time, sv *Service, index int) {
 	config := sv.definitionFor(index).VersionInfo.LastConfigChange
 	instances := slices.DeleteFunc(sv.instancesAt(index), func(i *Instance) bool { return i.Spare })
 	if len(instances) == 0 {
-		sv.keepIndex(&Instance{Index: index, Exit: &Exit{Config: config}})
+		sv.keepIndex(&Instance{Index: index, Exit: &Exit{Config: config}}, false)
 	}
 	for _, i := range instances {
 		i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: config}

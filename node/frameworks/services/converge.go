@@ -4,7 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/storage"
 )
 
 // An updater applies statuses to one service and reconciles it, at one time.
@@ -54,17 +56,12 @@ func (sv *Service) stage() stage {
 func (u updater) converge() {
 	defer u.quarantineOnPanic()
 
-	if u.volume != nil {
-		u.convergeVolume() // a group volume has copies, but no tasks
-		return
-	}
-
 	// 1. Bring the definitions, the instances and what is derived from them up to date.
 	u.refreshInputs()
 
 	// 2. Handle a deletion. The backup schedule comes first, because it decides from the instances whether the deletion
 	// discards data, and the release removes them.
-	u.backups.advance(u.now, u.Service)
+	u.volume.AdvanceBackups(u.now)
 	u.releaseIfDeleted()
 	stage := u.stage()
 	if stage == stageEnded {
@@ -77,7 +74,7 @@ func (u updater) converge() {
 	}
 
 	// 3. Advance the moves. They kill and exchange instances, so step 4 must count afterwards.
-	u.mover.advance(u.now, u.Service)
+	u.volume.AdvanceMoves(u.now)
 
 	// 4. Kill the instances that must go, and open the slots that need a task.
 	switch stage {
@@ -171,7 +168,7 @@ func (u updater) retireAll() {
 func (u updater) watchInstancesInDoubt() {
 	if !u.steady && slices.ContainsFunc(inScope(scope{}, u.placed), u.inDoubt) {
 		u.awaitsNodes = true
-		u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
+		u.recheck = driver.Earliest(u.recheck, u.now.Add(agents.PollInterval))
 	}
 }
 
@@ -199,4 +196,33 @@ func (sv *Service) settled(now time.Time) bool {
 		return false
 	}
 	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.stableOrExited) })
+}
+
+// releaseIfDeleted deletes the volumes of a deleted service after all of its tasks have terminated. Until then, the
+// deletion can be rolled back without losing a volume.
+func (u updater) releaseIfDeleted() {
+	if u.App != nil {
+		return
+	}
+	for _, i := range u.Instances {
+		if !i.Dormant {
+			return
+		}
+	}
+	u.volume.DeleteAll()
+	for _, i := range u.sortedInstances() {
+		u.deleteInstance(i)
+	}
+}
+
+// holdMovingSlots keeps instances that are switching their volumes from starting.
+func (sv *Service) holdMovingSlots() {
+	if sv.volume.IsMoving() {
+		sv.steady = false // each instance that becomes ready can unblock a move
+		sv.open = slices.DeleteFunc(sv.open, func(sl *slot) bool { return sv.isSwitching(sl.index) })
+	}
+}
+
+func (sv *Service) isSwitching(index int) bool {
+	return sv.volume.HasMove(index) && sv.volume.MayMount(index).Cause == storage.Switching
 }

@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 func (w moveWorld) wantDiverged(want ...string) {
 	w.t.Helper()
 	var got []string
-	for _, v := range w.s.DivergedCopies() {
+	for _, v := range w.s.Storage().DivergedCopies() {
 		got = append(got, v.Host)
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
@@ -26,23 +27,23 @@ func (w moveWorld) wantDiverged(want ...string) {
 func (w moveWorld) switchTo(host, stopped, started string) {
 	w.t.Helper()
 	w.steps("offer " + host + moveResources)
-	w.reportLast(protection.Copied)
+	w.reportLast(storage.Copied)
 	w.steps("is " + stopped + " KILLED")
-	w.reportLast(protection.Finalized)
+	w.reportLast(storage.Finalized)
 	w.wantStart(host, true)
 	w.steps("is " + started + " RUNNING")
 }
 
 func (w moveWorld) moveTo(host string) {
 	w.t.Helper()
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: "/db"}, w.machines(host))
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Relocation, Service: "/db"}, w.machines(host))
 	w.must(err)
 }
 
 func (w moveWorld) confirmAll() {
 	w.t.Helper()
-	for _, m := range w.s.Moves() {
-		if err := w.s.ConfirmMove(w.now, m.ID); !errors.Is(err, ErrDiverged) {
+	for _, m := range w.s.Storage().Moves() {
+		if err := w.s.Storage().ConfirmMove(w.now, m.ID); !errors.Is(err, storage.ErrDiverged) {
 			w.must(err)
 		}
 	}
@@ -51,7 +52,7 @@ func (w moveWorld) confirmAll() {
 func TestWritesThatARecoveryLacksAreDeletedOnlyByName(t *testing.T) {
 	w := newStandbyWorld(t)
 	w.must(w.recoverFromLossOf("a", "b"))
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.wantStart("b", true)
 	w.steps("is db#1 KILLED", "is db#2 RUNNING", `change /db :: {"standby":{"pools":["none"]}}`)
 	w.moveTo("c")
@@ -60,7 +61,7 @@ func TestWritesThatARecoveryLacksAreDeletedOnlyByName(t *testing.T) {
 	w.wantDiverged("a")
 	w.confirmAll()
 	w.wantCopies("in use on c", "retained on a", "wiping on b")
-	w.must(w.s.WipeVolumes(w.now, w.copyOn("a"), nil))
+	w.must(w.s.Storage().WipeVolumes(w.now, w.copyOn("a"), nil))
 	w.wantDiverged()
 }
 
@@ -90,7 +91,7 @@ func TestDeletingACopyKeepsItsStandbyCopy(t *testing.T) {
 	w.restore("c")
 	w.switchTo("c", "db#1", "db#2")
 	w.wantDiverged()
-	w.must(w.s.WipeVolumes(w.now, w.copyOn("a"), nil))
+	w.must(w.s.Storage().WipeVolumes(w.now, w.copyOn("a"), nil))
 	w.wantDiverged("b")
 }
 
@@ -98,13 +99,13 @@ func TestOnlyCompleteCopiesOfTheNamedServiceAreRead(t *testing.T) {
 	w := newStandbyWorld(t)
 	w.steps("nodes a b=draining c")
 	w.placeCopy("c")
-	_, err := w.s.CopyToRead("/db", w.copyOn("c"), nil)
+	_, err := w.s.Storage().CopyToRead("/db", w.copyOn("c"), nil)
 	w.wantRefusal(err, "not complete")
-	_, err = w.s.CopyToRead("/mine", w.copyOn("b"), nil)
+	_, err = w.s.Storage().CopyToRead("/mine", w.copyOn("b"), nil)
 	w.wantRefusal(err, "is not a copy of /mine")
 	w.steps("is db#1 GONE_BY_OPERATOR")
-	_, newest := w.s.FallbackCopy("/db", nil)
-	if v, err := w.s.CopyToRead("/db", newest.Instance, nil); err != nil || v.Host != "b" || v.AsOf.IsZero() {
+	_, newest := w.s.Storage().FallbackCopy("/db", nil)
+	if v, err := w.s.Storage().CopyToRead("/db", newest.Instance, nil); err != nil || v.Host != "b" || v.AsOf.IsZero() {
 		t.Errorf("got %+v and %v, want the copy on b with its time", v, err)
 	}
 }
@@ -115,16 +116,16 @@ func TestOrphanedStandbyCopyIsSuggestedAndReplacesTheLostRecord(t *testing.T) {
 	delete(w.entries, standbyKeys+id) // as in an older snapshot
 	w.steps("lead", "nodes b c", "is db#1 GONE_BY_OPERATOR")
 	machines := w.machines("b")
-	for _, v := range w.s.UndatedOrphans(machines) {
-		w.s.DateOrphan(v, w.now, "lineage")
+	for _, v := range w.s.Storage().UndatedOrphans(machines) {
+		w.s.Storage().DateOrphan(v, w.now, "lineage")
 	}
-	command := "`muster volume recover " + CopyID(id) + " --index 0`"
-	if got := w.s.ExplainLoss("/db", 0); got.Remedy != "run "+command || !strings.Contains(got.Cause, "b has a copy from") {
+	command := "`muster volume recover " + storage.CopyID(id) + " --index 0`"
+	if got := w.s.Storage().ExplainLoss("/db", 0); got.Remedy != "run "+command || !strings.Contains(got.Cause, "b has a copy from") {
 		t.Errorf("got %+v, want the remedy %s", got, command)
 	}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Recovery, Service: "/db"}, machines)
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Recovery, Service: "/db"}, machines)
 	w.wantRefusal(err, command)
-	w.must(w.s.AttachVolumes(w.now, id, 0, machines))
+	w.must(w.s.Storage().AttachVolumes(w.now, id, 0, machines))
 	w.wantCopies("waiting on b")
 }
 
@@ -139,7 +140,7 @@ func TestUnusedVolumeImpliesNoOtherImage(t *testing.T) {
 
 func (w moveWorld) wantReadiness(want string) {
 	w.t.Helper()
-	if got := w.s.Readiness()[0]; !strings.Contains(got.Obstacle, want) || want == "" && got.Obstacle != "" {
+	if got := w.s.Storage().Readiness()[0]; !strings.Contains(got.Obstacle, want) || want == "" && got.Obstacle != "" {
 		w.t.Fatalf("got %+v, want the obstacle %q", got, want)
 	}
 }
@@ -149,7 +150,7 @@ func TestCopyIsReadyOnlyIfARecoveryWouldWork(t *testing.T) {
 	w.steps("nodes a b", `run :: {"id":"/db","standby":{},"constraints":[["hostname","IS","a"]],"container":{
 		"docker":{"image":"db:1"},"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`,
 		"offer a"+moveResources, "is db#1 RUNNING")
-	w.wantRefusal(errors.New(w.s.StandbyWarning(w.s.App("/db"))), "no other node may run it")
+	w.wantRefusal(errors.New(w.s.Storage().StandbyWarning(w.s.App("/db"))), "no other node may run it")
 	w.placeCopy("b")
 	w.finishPass()
 	w.wantReadiness("no node but a")
@@ -159,11 +160,11 @@ func TestCopyIsReadyOnlyIfARecoveryWouldWork(t *testing.T) {
 	}
 
 	w.steps(`change /db :: {"constraints":[]}`, "wait 4s")
-	if warning := w.s.StandbyWarning(w.s.App("/db")); warning != "" {
+	if warning := w.s.Storage().StandbyWarning(w.s.App("/db")); warning != "" {
 		t.Error(warning)
 	}
 	w.wantReadiness("not been verified")
-	w.s.RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
+	w.s.Storage().RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
 	w.wantReadiness("b is pulling")
 	w.steps("pulled b :: no such image")
 	w.wantReadiness("no such image")
@@ -172,9 +173,9 @@ func TestCopyIsReadyOnlyIfARecoveryWouldWork(t *testing.T) {
 	}
 	w.steps("wait 61s", "pulled b")
 	w.wantReadiness("")
-	w.s.RecordVerification(w.copyOn("b"), protection.Condition{Damage: missingFile})
+	w.s.Storage().RecordVerification(w.copyOn("b"), protection.Condition{Damage: missingFile})
 	w.wantReadiness("damaged")
-	w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn("b"), Time: w.now, Verified: w.now})
+	w.s.Storage().FinishPass(w.now, protection.PassReport{Copy: w.copyOn("b"), Time: w.now, Verified: w.now})
 	w.wantReadiness("")
 
 	w.steps(`change /db :: {"container":{"docker":{"image":"db:2"},
@@ -192,24 +193,24 @@ func TestCopyOfAGlobalServiceNeedsNoOtherNode(t *testing.T) {
 		"offer a"+moveResources, "is db#1 RUNNING")
 	w.placeCopy("b")
 	w.finishPass()
-	w.s.RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
+	w.s.Storage().RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
 	w.wantReadiness("")
-	if warning := w.s.StandbyWarning(w.s.App("/db")); warning != "" {
+	if warning := w.s.Storage().StandbyWarning(w.s.App("/db")); warning != "" {
 		t.Error(warning)
 	}
 	w.steps("nodes a")
-	w.wantRefusal(errors.New(w.s.StandbyWarning(w.s.App("/db"))), "gets no standby copy")
+	w.wantRefusal(errors.New(w.s.Storage().StandbyWarning(w.s.App("/db"))), "gets no standby copy")
 }
 
 func TestConfirmDeletesWhatARecoveryHasRetainedOnlyIfThatWasTheLastMove(t *testing.T) {
 	for _, later := range []string{"nothing", "move", "confirmed move"} {
 		w := newStandbyWorld(t)
 		w.must(w.recoverFromLossOf("a", "b"))
-		w.report(protection.Copied)
+		w.report(storage.Copied)
 		w.wantStart("b", true)
 		w.steps("is db#1 KILLED", "is db#2 RUNNING", `change /db :: {"standby":{"pools":["none"]}}`)
 		w.wantDiverged("a")
-		want := ErrDiverged
+		want := storage.ErrDiverged
 		switch later {
 		case "nothing":
 			want = nil
@@ -220,7 +221,7 @@ func TestConfirmDeletesWhatARecoveryHasRetainedOnlyIfThatWasTheLastMove(t *testi
 			w.switchTo("c", "db#2", "db#3")
 			w.confirmAll()
 		}
-		if err := w.s.ConfirmMove(w.now, w.s.Moves()[0].ID); !errors.Is(err, want) {
+		if err := w.s.Storage().ConfirmMove(w.now, w.s.Storage().Moves()[0].ID); !errors.Is(err, want) {
 			t.Errorf("after %s: got the error %v, want %v", later, err, want)
 		}
 	}
@@ -231,20 +232,20 @@ func TestBackupDoesNotFallBackToARetainedCopy(t *testing.T) {
 	w.steps("nodes a b")
 	w.moveTo("b")
 	w.switchTo("b", "db#1", "db#2")
-	if _, newest := w.s.FallbackCopy("/db", nil); newest.Instance != "" {
+	if _, newest := w.s.Storage().FallbackCopy("/db", nil); newest.Instance != "" {
 		t.Errorf("got the %s copy on %s", newest.State, newest.Host)
 	}
 }
 
 func TestRepairIsReportedUntilAUserVerifiesTheCopy(t *testing.T) {
 	w := newStandbyWorld(t)
-	w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn("b"), Time: w.now, Repaired: true})
+	w.s.Storage().FinishPass(w.now, protection.PassReport{Copy: w.copyOn("b"), Time: w.now, Repaired: true})
 	w.finishPass()
 	for _, want := range []bool{true, false} {
-		if w.steps("wait 1s", "lead", "wait 4s"); w.s.Readiness()[0].Repaired.IsZero() == want {
-			t.Errorf("got %+v, want repaired=%v", w.s.Readiness()[0], want)
+		if w.steps("wait 1s", "lead", "wait 4s"); w.s.Storage().Readiness()[0].Repaired.IsZero() == want {
+			t.Errorf("got %+v, want repaired=%v", w.s.Storage().Readiness()[0], want)
 		}
-		w.s.RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
+		w.s.Storage().RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
 	}
 }
 
@@ -252,10 +253,10 @@ func TestOrphanOfOtherDataIsNotSuggested(t *testing.T) {
 	w := newStandbyWorld(t)
 	delete(w.entries, standbyKeys+w.copyOn("b"))
 	w.steps("lead", "nodes b c", `change /db :: {"instances":2}`, "is db#1 GONE_BY_OPERATOR")
-	for _, v := range w.s.UndatedOrphans(w.machines("b")) {
-		w.s.DateOrphan(v, w.now, "the lineage of instance 1")
+	for _, v := range w.s.Storage().UndatedOrphans(w.machines("b")) {
+		w.s.Storage().DateOrphan(v, w.now, "the lineage of instance 1")
 	}
-	if got := w.s.ExplainLoss("/db", 0); strings.Contains(got.Remedy, "volume recover") {
+	if got := w.s.Storage().ExplainLoss("/db", 0); strings.Contains(got.Remedy, "volume recover") {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -268,18 +269,17 @@ func TestOnlyAnAutomaticRecoveryFallsBackToAnOlderCopy(t *testing.T) {
 	w.steps(`change /db :: {"standby":{"constraints":[["hostname","IS","c"]]}}`)
 	w.placeCopy("c")
 	w.finishPass()
-	sv := w.s.services["/db"]
 	for _, want := range []string{"c", "a"} {
-		if r, _ := w.s.backups.recoveryRequest(sv, sv.residentAt(0)); r.from.Host != want {
-			t.Errorf("got the copy on %q, want %s", r.from.Host, want)
+		if got := w.s.Storage().ExplainLoss("/db", 0).Cause; !strings.Contains(got, " "+want+" has a copy from") {
+			t.Errorf("got %q, want the copy on %s", got, want)
 		}
-		w.s.RecordVerification(w.copyOn("c"), protection.Condition{Damage: missingFile})
+		w.s.Storage().RecordVerification(w.copyOn("c"), protection.Condition{Damage: missingFile})
 	}
 
 	// A user must name the older copy.
-	command := attachCommand(w.copyOn("a"), 0)
+	command := storage.AttachCommand(w.copyOn("a"), 0)
 	w.wantRefusal(w.recoverFromLossOf("b", "a", "c"), command)
-	if got := w.s.ExplainLoss("/db", 0).Remedy; !strings.Contains(got, command) {
+	if got := w.s.Storage().ExplainLoss("/db", 0).Remedy; !strings.Contains(got, command) {
 		t.Errorf("got the remedy %q, want %s", got, command)
 	}
 }
@@ -289,9 +289,9 @@ func TestSpareThatAnOrphanHasDisplacedIsDiverged(t *testing.T) {
 	first, orphan := w.copyOn("a"), w.copyOn("b")
 	delete(w.entries, standbyKeys+orphan)
 	w.steps("lead")
-	w.must(w.s.AttachVolumes(w.now, orphan, 0, w.machines("b")))
+	w.must(w.s.Storage().AttachVolumes(w.now, orphan, 0, w.machines("b")))
 	w.steps("is db#1 KILLED", "lead")
 	w.wantDiverged("a")
-	w.must(w.s.AttachVolumes(w.now, first, 0, w.machines("a", "b")))
+	w.must(w.s.Storage().AttachVolumes(w.now, first, 0, w.machines("a", "b")))
 	w.wantDiverged("b")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/storage"
 	"muster/offers/lib/timers"
 )
 
@@ -58,8 +59,7 @@ const (
 const progressKeys = "progress/"
 
 var (
-	ErrUnknown = errors.New("does not exist")
-	ErrExists  = errors.New("already exists")
+	ErrExists = errors.New("already exists")
 )
 
 // Apps returns the IDs of the services that a deployment changes, sorted.
@@ -111,13 +111,12 @@ func (s *Scheduler) startDeployment(now time.Time, p proposal, reason string) *D
 	for _, id := range slices.Sorted(maps.Keys(p.services)) {
 		sv := s.services[id]
 		if sv == nil {
-			sv = &Service{state: s.state, id: id, Instances: map[string]*Instance{}}
-			s.services[id] = sv
+			sv = s.addService(id)
 		}
 		d.Previous[id], targets[id], sv.deployment = sv.App, sv.rollbackTargetFor(p.services[id]), d
 		s.redefine(sv, p.services[id], s.images.inheritImages(sv, p.services[id], p.update))
 		if d.Previous[id] == nil {
-			s.adoptUndeleted(sv)
+			s.storage.AdoptUndeleted(sv.volume)
 		}
 		if !acted[id] {
 			sv.Active = sv.App // no instance is affected
@@ -293,6 +292,7 @@ func (u updater) removeEnded() bool {
 	}
 	u.timers.Stop(u.timer)
 	delete(u.services, u.id)
+	u.storage.Unregister(u.volume)
 	delete(u.starting, u.id)
 	delete(u.globals, u.id)
 	delete(u.autoscaled, u.id)
@@ -316,7 +316,7 @@ func (u updater) removeEnded() bool {
 // current step, or is nil.
 func (s *Scheduler) adopt(d *Deployment, progress []byte) error {
 	if slices.ContainsFunc(d.Apps(), func(id string) bool { return s.services[id] == nil }) {
-		return errNoService
+		return storage.ErrNoService
 	}
 	if progress != nil {
 		var current int

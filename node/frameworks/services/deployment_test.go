@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/node/frameworks/definition"
 )
 
 // stepsText formats deployment steps as text, for example "Start /a /b; Scale /a".
@@ -141,8 +143,8 @@ func TestCancelLeavesEveryServiceWithTheDefinitionThatItRuns(t *testing.T) {
 				id, sv.App.Version, newest.Version)
 		}
 	}
-	if err := w.s.Cancel(w.now, d.ID); !errors.Is(err, ErrUnknown) {
-		t.Errorf("second Cancel: got %v, want ErrUnknown", err)
+	if err := w.s.Cancel(w.now, d.ID); !errors.Is(err, definition.ErrUnknown) {
+		t.Errorf("second Cancel: got %v, want definition.ErrUnknown", err)
 	}
 }
 

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -159,12 +160,12 @@ func (u updater) awaitsNetwork(i *Instance) bool {
 	if !i.Resident() || u.Active.IsGlobal() {
 		return false
 	}
-	u.refreshAgents()
-	agent, known := u.agentTable.byID[i.Agent]
+	u.agentTable.Refresh()
+	agent, known := u.agentTable.ByID[i.Agent]
 	if !known || agent.Node.UnavailableNetwork(u.target()) == "" {
 		return false
 	}
-	u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval)) // no event announces the repair
+	u.recheck = driver.Earliest(u.recheck, u.now.Add(agents.PollInterval)) // no event announces the repair
 	return true
 }
 
@@ -193,7 +194,7 @@ func (u updater) delaysDrain(c *census, i *Instance) bool {
 		i.Evacuation != driver.Drain || !u.policy.DelaysDrain(u.id, i.Agent) {
 		return false
 	}
-	u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
+	u.recheck = driver.Earliest(u.recheck, u.now.Add(agents.PollInterval))
 	return true
 }
 

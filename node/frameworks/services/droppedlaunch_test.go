@@ -1,8 +1,10 @@
 package services
 
 import (
+	"slices"
 	"testing"
 
+	"muster/node/frameworks/storage"
 	"muster/offers/mesos"
 )
 
@@ -18,8 +20,9 @@ func TestDroppedLaunchIsReleasedOnlyIfItReachedTheAgent(t *testing.T) {
 			TaskId: taskID(sv.sortedInstances()[0].Task), State: mesos.TaskState_TASK_DROPPED.Enum(),
 			Source: &source, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS.Enum(),
 		})
-		if got := len(w.s.releases.byID); got != want || sv.residentAt(0) != nil {
-			t.Errorf("%v: %d releases and instance %v, want %d and none", source, got, sv.residentAt(0), want)
+		isKept := func(v storage.VolumeSet) bool { return v.State != storage.Wiping }
+		if got := len(slices.DeleteFunc(w.s.Storage().Volumes(nil), isKept)); got != want || sv.volume.InstanceAt(0) != nil {
+			t.Errorf("%v: %d releases and instance %v, want %d and none", source, got, sv.volume.InstanceAt(0), want)
 		}
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/offers/extension/generation"
+	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/storage"
 )
 
 const emptyStartKeys = "empty/" // followed by the ID of the instance whose volumes were lost
@@ -39,7 +40,7 @@ func (s *state) loadEmptyStart(value []byte) error {
 	}
 	sv := s.services[placement.ServiceOf(e.Instance)]
 	if sv == nil {
-		return errNoService
+		return storage.ErrNoService
 	}
 	setKey(&sv.emptyStarts, e.Instance, e)
 	return nil
@@ -73,13 +74,13 @@ func (sv *Service) expectEmptyStart(i *Instance) {
 // recordEmptyStart updates the records when an instance with volumes is launched.
 func (p placer) recordEmptyStart(i *Instance) {
 	p.deleteEmptyStart(i.ID()) // the volumes have returned
-	if p.global != nil && i.Provisional && p.global.unawaited[i.Host] != nil {
+	if p.global != nil && p.volume.CopyOf(i).IsProvisional() && p.global.unawaited[i.Host] != nil {
 		p.expectEmptyStart(p.global.unawaited[i.Host])
 	}
 	for id, e := range p.emptyStarts {
 		switch replaces := p.global == nil && e.Index == i.Index || p.global != nil && e.Host == i.Host; {
 		case !replaces || e.NewHost != "":
-		case i.Provisional:
+		case p.volume.CopyOf(i).IsProvisional():
 			e.Index, e.NewHost, e.Time = i.Index, i.Host, p.now
 			p.storeEmptyStart(e)
 		default: // a user has restored or attached data
@@ -88,7 +89,7 @@ func (p placer) recordEmptyStart(i *Instance) {
 	}
 }
 
-func (s *Scheduler) describeEmptyStarts() (out []Difference) {
+func (s *Scheduler) describeEmptyStarts() (out []recovery.Difference) {
 	all := map[string]emptyStart{}
 	for _, sv := range s.services {
 		maps.Copy(all, sv.emptyStarts)
@@ -98,55 +99,30 @@ func (s *Scheduler) describeEmptyStarts() (out []Difference) {
 		if e.NewHost == "" {
 			continue
 		}
-		d := NewDifference(StartedEmpty, id, "instance %d of %s started empty on %s at %s, because its volume on %s was lost",
+		d := recovery.NewDifference(recovery.StartedEmpty, id,
+			"instance %d of %s started empty on %s at %s, because its volume on %s was lost",
 			e.Index, sv.id, e.NewHost, e.Time.UTC().Format(time.RFC3339), e.Host)
 		d.Remedy = fmt.Sprintf("if the old disk returns, run %s; otherwise restore any backup with "+
 			"`muster volume restore %s FILE --index %d`, and dismiss this with `muster cluster recovery discard %s`",
-			attachCommand(id, e.Index), sv.id, e.Index, d.ID)
-		d.Service, d.Discard, d.discard = sv.id, "remove this notice", func(time.Time) { sv.deleteEmptyStart(id) }
+			storage.AttachCommand(id, e.Index), sv.id, e.Index, d.ID)
+		d.Service, d.Discard, d.OnDiscard = sv.id, "remove this notice", func(time.Time) { sv.deleteEmptyStart(id) }
 		out = append(out, d)
 	}
 	return out
 }
 
-// mayHaveNewerData reports whether orphaned volumes were taken from their instance without a switch, which would have
-// fenced them. No other volume then has their last writes.
-func (s *Scheduler) mayHaveNewerData(v VolumeSet) bool {
-	sv := s.services[v.Service]
-	return sv != nil && sv.App != nil && !sv.selfReplicating() && v.UndeletedIndex == nil &&
-		v.Generation == generation.Resumed(v.Generation)
-}
-
-// LostVolume is lost data that needs a user's decision.
-type LostVolume struct {
-	Service           string
-	Index             int
-	Spare             bool // no instance is waiting for it
-	Cause, Remedy     string
-	GroupVolume, Host string // GroupVolume is set instead of Remedy
-}
-
 // LostVolumes returns the lost volumes in no particular order, except those that Backups reports.
-func (s *Scheduler) LostVolumes() (out []LostVolume) {
+func (s *Scheduler) LostVolumes() (out []storage.LostVolume) {
 	for _, sv := range s.services {
 		if sv.App == nil {
 			continue
 		}
 		if i := sv.awaitingGroupVolume(); i != nil {
-			out = append(out, LostVolume{
+			out = append(out, storage.LostVolume{
 				Service: sv.id, Index: i.Index, Cause: "on " + i.Host + ": " + sv.LastFailure.Message,
 				GroupVolume: sv.missingGroupVolume(), Host: i.Host,
 			})
 		}
-		if sv.hasBackups() || !sv.App.IsResident() {
-			continue
-		}
-		for _, i := range sv.Instances {
-			isLost := func(_ *Service, other *Instance) bool { return other.Lost }
-			if i.Lost && !sv.displaced(i) && !sv.defersToCompanion(i.Index, isLost) {
-				out = append(out, s.explainLoss(sv, i))
-			}
-		}
 	}
-	return out
+	return append(out, s.storage.LostVolumes()...)
 }

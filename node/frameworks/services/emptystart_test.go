@@ -2,9 +2,6 @@ package services
 
 import (
 	"testing"
-
-	"muster/node/frameworks/placement"
-	"muster/offers/extension/generation"
 )
 
 const (
@@ -132,14 +129,5 @@ func TestCopyThatADeletedServiceHasLostIsAwaitedUntilATaskRunsOnIt(t *testing.T)
 	w.steps("is db#1 RUNNING")
 	if w.entries[key] != nil {
 		t.Errorf("%s is still stored", key)
-	}
-}
-
-func TestOnlyAnUnfencedOrphanMayHaveNewerData(t *testing.T) {
-	w := newBackedUpWorld(t, "replicated", "restore")
-	for g, want := range map[uint64]bool{0: false, generation.First: true, generation.Fenced(generation.First): false} {
-		if got := w.s.mayHaveNewerData(VolumeSet{Service: "/db", Reservation: placement.Reservation{Generation: g}}); got != want {
-			t.Errorf("generation %d: got %v", g, got)
-		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/mesos"
 )
 
@@ -17,16 +17,16 @@ type Event struct {
 	Service    string          // service ID, set for events about a whole service
 	App        *definition.App // for health check events, the definition of the checked service
 
-	VolumeWork bool             // not for clients: moves, searches or due backups have changed
-	FailedMove *protection.Move // not for clients: the ID, kind and service of a move or restore that has failed
-	Pull       *Pull            // if set, the event is a request to the scheduler's caller and not for clients
-	TagLookup  *TagLookup       // like Pull
+	VolumeWork bool          // not for clients: moves, searches or due backups have changed
+	FailedMove *storage.Move // not for clients: the ID, kind and service of a move or restore that has failed
+	Pull       *Pull         // if set, the event is a request to the scheduler's caller and not for clients
+	TagLookup  *TagLookup    // like Pull
 }
 
 const deploymentFailed = "deployment_failed"
 
 func (s *state) emit(e Event) {
-	s.events, s.volumeWork = append(s.events, e), s.volumeWork || e.VolumeWork
+	s.events = append(s.events, e)
 }
 
 func statusUpdate(i *Instance, status *mesos.TaskStatus) Event {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
@@ -30,7 +30,7 @@ func policyApplies(a *definition.App, i *Instance, status *mesos.TaskStatus) boo
 func (u updater) recordExit(i *Instance, status *mesos.TaskStatus) bool {
 	a, failed := u.definitionOf(i), status.GetState() != mesos.TaskState_TASK_FINISHED
 	if a == nil || !policyApplies(a, i, status) || a.RestartsAfterExit(failed) && a.MaxRestarts == 0 ||
-		i.Spare || i.Wipe || i.Restart ||
+		i.Spare || i.Restart ||
 		i.Dormant && i.State == status.GetState().String() || u.hasSuccessor(i) {
 		return false
 	}
@@ -72,7 +72,7 @@ func (s *Scheduler) StartExited(now time.Time, id string) (found bool) {
 
 // hasSuccessor reports whether a replacement for an instance has already been launched.
 func (sv *Service) hasSuccessor(i *Instance) bool {
-	return slices.ContainsFunc(sv.placed.atIndex[i.Index], func(other *Instance) bool {
+	return slices.ContainsFunc(sv.placed.AtIndex[i.Index], func(other *Instance) bool {
 		return other.Config == i.Config && !other.Dormant && other.Staged.After(i.Staged)
 	})
 }

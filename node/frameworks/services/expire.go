@@ -3,8 +3,8 @@ package services
 import (
 	"slices"
 
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 )
 
 // expire handles a service's timeouts: it retries kills, and times out unreachable instances. It also corrects stored
@@ -36,7 +36,7 @@ func (u updater) expireInstance(i *Instance) {
 		u.suspend(i)
 	case u.mayExpunge(i):
 		u.deleteInstance(i)
-		u.keepIndex(i)
+		u.keepIndex(i, false)
 	case !stopping && i.Spare:
 		u.kill(u.now, i)
 	case stopping && killOverdue:
@@ -56,5 +56,5 @@ func (u updater) mayExpunge(i *Instance) bool {
 
 // hasReadyTwin reports whether a ready instance has the same index as i.
 func (sv *Service) hasReadyTwin(i *Instance) bool {
-	return slices.ContainsFunc(sv.placed.atIndex[i.Index], func(o *Instance) bool { return !o.Spare && sv.ready(o) })
+	return slices.ContainsFunc(sv.placed.AtIndex[i.Index], func(o *Instance) bool { return !o.Spare && sv.ready(o) })
 }

@@ -3,6 +3,7 @@ package services
 import (
 	"slices"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
@@ -13,7 +14,7 @@ import (
 func (sv *Service) leavesFailedDisk(i *Instance) bool {
 	a := sv.Active
 	return i.Evacuation == driver.DiskFailure && a != nil && !a.IsGlobal() && !i.Resident() && !writesToNode(a) &&
-		sv.agentOfCopy(i) != i.Agent
+		sv.volume.AgentOfCopy(i) != i.Agent
 }
 
 // awaitsOtherNode reports whether an instance that must stop before its replacement starts keeps running on a failed
@@ -22,14 +23,14 @@ func (u updater) awaitsOtherNode(c *census, i *Instance) bool {
 	if i.Evacuation != driver.DiskFailure || c.replacementOf(i) != nil {
 		return false
 	}
-	u.refreshAgents()
+	u.agentTable.Refresh()
 	matches := placement.Matcher(u.Active)
-	for agent, m := range u.agentTable.byID {
-		if m.state == agentActive && u.driver.Evacuation(agent) == driver.NoEvacuation && matches(m.Node) {
+	for agent, m := range u.agentTable.ByID {
+		if m.State == agents.Active && u.driver.Evacuation(agent) == driver.NoEvacuation && matches(m.Node) {
 			return false
 		}
 	}
-	u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
+	u.recheck = driver.Earliest(u.recheck, u.now.Add(agents.PollInterval))
 	return true
 }
 

@@ -5,7 +5,8 @@ import (
 	"strings"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 const (
@@ -33,8 +34,8 @@ func (w filesWorld) deploy(fields string, volumes ...string) {
 
 // arrange lets the nodes succeed with all due requests.
 func (w filesWorld) arrange() {
-	for _, a := range w.s.Arrangements(w.now) {
-		w.s.FinishArrangement(w.now, protection.ArrangementReport{Arrangement: a})
+	for _, a := range w.s.Storage().Arrangements(w.now) {
+		w.s.Storage().FinishArrangement(w.now, protection.ArrangementReport{Arrangement: a})
 	}
 	w.take()
 }
@@ -47,8 +48,8 @@ func (w filesWorld) expectLaunch(host string, want bool) {
 	}
 }
 
-func (w filesWorld) copies(state string) (found []VolumeSet) {
-	for _, v := range w.s.Volumes(nil) {
+func (w filesWorld) copies(state string) (found []storage.VolumeSet) {
+	for _, v := range w.s.Storage().Volumes(nil) {
 		if v.Service == filesID && v.State == state {
 			found = append(found, v)
 		}

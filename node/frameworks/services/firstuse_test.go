@@ -8,16 +8,16 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/protection"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
 
 // listDirectories responds to the scheduler's requests for lists of copies. It reports whether there were any.
 func (w *world) listDirectories() bool {
-	nodes := w.s.AwaitedCopyLists()
+	nodes := w.s.Storage().AwaitedCopyLists()
 	for _, n := range nodes {
-		w.s.RecordCopyList(w.now, n.Agent, w.directories[n.Host])
+		w.s.Storage().RecordCopyList(w.now, n.Agent, w.directories[n.Host])
 	}
 	return len(nodes) > 0
 }
@@ -60,7 +60,7 @@ func (w groupWorld) expectLaunches(offered string, want ...string) {
 	}
 }
 
-func (w groupWorld) filesHome() placement.VolumeHome { return w.s.homesOf(filesID)["files"] }
+func (w groupWorld) filesHome() placement.VolumeHome { return w.s.storage.Homes(filesID)["files"] }
 
 func (w groupWorld) setJob(j placement.JobVolumes) {
 	volumes := []definition.Volume{{ContainerPath: "v", Mode: "RW", GroupVolume: "files"}}
@@ -240,7 +240,7 @@ func TestUpgradeAdoptsTheVolumeOfAJob(t *testing.T) {
 
 func TestInstancesOfASplitVolumeKeepTheirCopies(t *testing.T) {
 	w := newSplitWorld(t)
-	if got := w.s.SplitVolumes(); len(got) != 1 || got[0].Volume != "/shop/files" || len(got[0].InUse) != 2 {
+	if got := w.s.Storage().SplitVolumes(); len(got) != 1 || got[0].Volume != "/shop/files" || len(got[0].InUse) != 2 {
 		t.Errorf("got the split volumes %+v", got)
 	}
 	w.steps("is shop_web#2 FAILED")
@@ -262,7 +262,7 @@ func TestNewUserOfASplitVolumeWaitsForAChoice(t *testing.T) {
 	})
 	w.listDirectories()
 	w.expectLaunches("a c b", "b")
-	if got := w.s.SplitVolumes(); len(got) > 0 {
+	if got := w.s.Storage().SplitVolumes(); len(got) > 0 {
 		t.Errorf("got the split volumes %+v", got)
 	}
 }
@@ -282,7 +282,7 @@ func TestOnlySelfReplicatingServiceStartsWithoutALostVolume(t *testing.T) {
 
 func TestDeletionOfASplitVolumesCopyIsNoticedPromptly(t *testing.T) {
 	for name, notice := range map[string]func(groupWorld){
-		"listing": func(w groupWorld) { w.s.ConfirmSplitVolumes(w.now) },
+		"listing": func(w groupWorld) { w.s.Storage().ConfirmSplitVolumes(w.now) },
 		"polling": func(w groupWorld) { w.steps("wait 7s") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -295,7 +295,7 @@ func TestDeletionOfASplitVolumesCopyIsNoticedPromptly(t *testing.T) {
 					r.Error, r.Replaced = "deleted", true
 				}
 			})
-			if got := w.s.SplitVolumes(); len(got) > 0 {
+			if got := w.s.Storage().SplitVolumes(); len(got) > 0 {
 				t.Errorf("got the split volumes %+v", got)
 			}
 		})

@@ -2,12 +2,14 @@ package services
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 func testUUID(n int) string { return fmt.Sprintf("%08d-0000-4000-8000-000000000000", n) }
@@ -25,18 +27,19 @@ func (w filesWorld) find(times ...time.Time) {
 	for n, at := range times {
 		listed = append(listed, protection.ShelvedCopy{ID: "_shop/files#" + testUUID(n), Time: at, Lineage: "1"})
 	}
-	w.s.RecordCopyList(w.now, "agent-b_1", listed)
+	w.s.Storage().RecordCopyList(w.now, "agent-b_1", listed)
 }
 
 func TestRecalledCopyHasTheAgeOfItsData(t *testing.T) {
 	pass := time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, report := range []protection.ArrangementReport{{Time: pass}, {}, {Error: "unknown", Missing: true}} {
 		w, id := newProtectedFilesWorld(newWorld(t)), placement.InstanceID(filesID, testUUID(0))
-		w.must(w.s.RecallCopy(w.now, id, "b_1", 0))
-		report.Arrangement = w.s.services[filesID].volume.arrangements[id].Arrangement
-		w.s.FinishArrangement(w.now, report)
+		w.must(w.s.Storage().RecallCopy(w.now, id, "b_1", 0))
+		due := w.s.Storage().Arrangements(w.now)
+		report.Arrangement = due[slices.IndexFunc(due, func(a protection.Arrangement) bool { return a.Copy.Instance == id })]
+		w.s.Storage().FinishArrangement(w.now, report)
 		w.steps("lead")
-		got := w.copies(Retained)
+		got := w.copies(storage.Retained)
 		if report.Missing != (len(got) == 0) || !report.Missing && !got[0].AsOf.Equal(report.Time) {
 			t.Errorf("after the report %+v, got %+v", report, got)
 		}
@@ -48,14 +51,14 @@ func TestUnrecordedCopyIsListedAndSuggested(t *testing.T) {
 	w.steps("lead")
 	w.find(w.now)
 	w.find(w.now)
-	if got := w.s.AgentsToSearchForCopies(); len(got) != 1 || got[0].Host != "a" {
+	if got := w.s.Storage().AgentsToSearchForCopies(); len(got) != 1 || got[0].Host != "a" {
 		t.Errorf("got %+v, want only the node that has not been asked", got)
 	}
 	w.steps("lead")
-	if got := w.copies(Retained); len(got) != 1 || !got[0].AsOf.Equal(w.now) || got[0].Live {
+	if got := w.copies(storage.Retained); len(got) != 1 || !got[0].AsOf.Equal(w.now) || got[0].Live {
 		t.Fatalf("got %+v, want one dated copy that is not chosen automatically", got)
 	}
-	if got := w.s.ExplainLoss(filesID, 0).Remedy; !strings.Contains(got, "muster volume recover 00000000") {
+	if got := w.s.Storage().ExplainLoss(filesID, 0).Remedy; !strings.Contains(got, "muster volume recover 00000000") {
 		t.Errorf("got the remedy %q", got)
 	}
 }
@@ -68,13 +71,13 @@ func TestDiskQuotaLimitsTheCopiesOfAGroupVolume(t *testing.T) {
 		}
 		w := newProtectedFilesWorld(quotas.world)
 		w.find(w.now, w.now, w.now)
-		w.must(w.s.WipeVolumes(w.now, w.copies(Standby)[0].Instance, nil))
-		if w.steps("wait 5s"); limited != (len(w.copies(Standby)) == 0) ||
-			limited != strings.Contains(w.s.Standbys()[0].Obstacle, "disk quota") {
-			t.Errorf("limited: %v; got %+v", limited, w.s.Standbys())
+		w.must(w.s.Storage().WipeVolumes(w.now, w.copies(storage.Standby)[0].Instance, nil))
+		if w.steps("wait 5s"); limited != (len(w.copies(storage.Standby)) == 0) ||
+			limited != strings.Contains(w.s.Storage().Standbys()[0].Obstacle, "disk quota") {
+			t.Errorf("limited: %v; got %+v", limited, w.s.Storage().Standbys())
 		}
-		r := MoveRequest{Kind: protection.Restore, Service: filesID, Archive: "/backups", WithinQuota: true}
-		if _, err := w.s.StartMove(w.now, r, w.machines("a")); limited != (err != nil) {
+		r := storage.MoveRequest{Kind: storage.Restore, Service: filesID, Archive: "/backups", WithinQuota: true}
+		if _, err := w.s.Storage().StartMove(w.now, r, w.machines("a")); limited != (err != nil) {
 			t.Errorf("limited: %v; the restore has returned %v", limited, err)
 		}
 	}

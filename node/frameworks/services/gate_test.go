@@ -7,21 +7,20 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/gatetest"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/tenant"
 )
 
 func TestNewFieldsHaveAReleaseTag(t *testing.T) {
-	gatetest.CheckTags(t, definition.PodForm{}, serviceRecord{}, versionRecord{}, backupRecord{},
-		emptyStart{}, groupVolumeCopy{}, volumeRecord{},
-		Instance{}, protection.Move{}, Deployment{}, Group{}, past{})
+	gatetest.CheckTags(t, definition.PodForm{}, serviceRecord{}, versionRecord{}, emptyStart{}, groupVolumeCopy{},
+		Instance{}, Deployment{}, Group{}, past{})
 }
 
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 	w := newMoveWorld(t).beginLastPass()
-	w.report(protection.Finalized)
-	w.s.services["/db"].residentAt(0).Index = 1
-	err := w.s.RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)})
+	w.report(storage.Finalized)
+	w.reloadWith(w.keyOfCopy(w.copyOn("b")), "index", 1)
+	err := w.s.Storage().RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)})
 	if err == nil || !strings.Contains(err.Error(), "now belong to instance 1") {
 		t.Errorf("got %v, want a rejection", err)
 	}

@@ -6,10 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 )
 
 // A global service has one slot for each matching agent. Its instances never move: they are replaced in place, and the
@@ -46,8 +47,8 @@ func (sl *slot) instance() *Instance {
 
 // convergeGlobal is the part of converge for a global service.
 func (u updater) convergeGlobal() {
-	u.refreshAgents()
-	u.skippedAgents = u.unresponsiveAgents()
+	u.agentTable.Refresh()
+	u.skippedAgents = u.agentTable.Unresponsive()
 	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
 	u.global, g.held, g.unresolved = g, map[int]*definition.App{}, map[string]string{}
 	nodes, instances := u.nodesInScope(), u.instancesInScope()
@@ -62,14 +63,14 @@ func (u updater) convergeGlobal() {
 		obstacle := obstacleOn(m.Node)
 		switch {
 		case i == nil && !matches(m.Node):
-		case m.state != agentActive:
-			g.skipped[string(m.state)] = append(g.skipped[string(m.state)], m.Host)
+		case m.State != agents.Active:
+			g.skipped[string(m.State)] = append(g.skipped[string(m.State)], m.Host)
 		case obstacle != "" && (i == nil || i.Dormant && !u.exited(i)):
 			g.skipped[obstacle] = append(g.skipped[obstacle], m.Host)
 		case i == nil:
 			slots, count = append(slots, &slot{index: instance.NoIndex, agent: m.Agent}), count+1
 		case i.CutOff() && !i.Dormant:
-			g.skipped[string(agentUnreachable)] = append(g.skipped[string(agentUnreachable)], m.Host)
+			g.skipped[string(agents.Unreachable)] = append(g.skipped[string(agents.Unreachable)], m.Host)
 		case i.Evacuation == driver.DiskFailure && i.Phase() == instance.Active:
 			g.skipped["with a failed disk"] = append(g.skipped["with a failed disk"], m.Host)
 		case i.Evacuation != driver.NoEvacuation && i.Phase() == instance.Active: // a replacement could not start
@@ -104,15 +105,16 @@ func (u updater) convergeGlobal() {
 func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 	matches := placement.Matcher(u.Active)
 	byAgent, indexes := make(map[string]*Instance, len(instances)), make(map[int]bool, len(instances))
-	hasRival := func(i *Instance) bool { return len(u.placed.onAgent[i.Agent])+len(u.placed.atIndex[i.Index]) > 2 }
+	hasRival := func(i *Instance) bool { return len(u.placed.OnAgent[i.Agent])+len(u.placed.AtIndex[i.Index]) > 2 }
 	if slices.ContainsFunc(instances, hasRival) {
 		slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
 			return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.Resident(), a.Resident()),
-				cmp.Compare(u.availability(b), u.availability(a)), cmp.Compare(b.Generation, a.Generation))
+				cmp.Compare(u.availability(b), u.availability(a)),
+				cmp.Compare(u.volume.CopyOf(b).Generation(), u.volume.CopyOf(a).Generation()))
 		})
 	}
 	for _, i := range instances {
-		m, known := u.agentTable.byID[i.Agent]
+		m, known := u.agentTable.ByID[i.Agent]
 		eligible := known && matches(m.Node) && !u.cannotStartUpdate(i, m) ||
 			!known && u.recoverer.current.RunsAdopted(i) // adoption precedes the agent's admission
 		if known && u.recoverer.holdUnmatched(u.Service, i, m, eligible) {
@@ -120,18 +122,18 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 		}
 		stays := eligible && byAgent[i.Agent] == nil && !indexes[i.Index]
 		switch {
-		case !stays || m.state == agentActive || u.exited(i):
+		case !stays || m.State == agents.Active || u.exited(i):
 		case i.Spare:
 			stays = false
-		case m.state == agentDeactivated:
+		case m.State == agents.Deactivated:
 			stays = !i.Dormant
-		case m.state == agentDraining:
+		case m.State == agents.Draining:
 			stays = !i.Dormant && u.runsReplicas(i.Agent)
-			u.recheck = u.now.Add(agentPollInterval)
+			u.recheck = u.now.Add(agents.PollInterval)
 		}
-		mayBeReplaced := !stays || m.state == agentUnreachable && u.protectsVolumes()
-		u.recordReplacedGroupVolumes(i, mayBeReplaced && (!known || m.state != agentActive))
-		if !known && i.Dormant && i.Resident() && !i.AgentMissing && !i.Lost && u.protectsVolumes() {
+		mayBeReplaced := !stays || m.State == agents.Unreachable && u.protectsVolumes()
+		u.recordReplacedGroupVolumes(i, mayBeReplaced && (!known || m.State != agents.Active))
+		if !known && i.Dormant && i.Resident() && !i.AgentMissing && !u.isLost(i) && u.protectsVolumes() {
 			u.track(i, i.TaskIDs()) // finds out whether a drained node has been removed
 		}
 		switch {
@@ -148,7 +150,7 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 }
 
 // cannotStartUpdate reports whether an instance has stopped for a definition that its node cannot start.
-func (u updater) cannotStartUpdate(i *Instance, m member) bool {
+func (u updater) cannotStartUpdate(i *Instance, m agents.Member) bool {
 	return i.Dormant && !i.Resident() && !u.upToDate(i) && u.launchObstacle(u.Active)(m.Node) != ""
 }
 
@@ -174,7 +176,7 @@ func compareBool(a, b bool) int {
 func (s *state) runsReplicas(agent string) bool {
 	hasTask := func(i *Instance) bool { return !i.Dormant }
 	for _, other := range s.services {
-		if a := other.Active; a != nil && !a.IsGlobal() && slices.ContainsFunc(other.placed.onAgent[agent], hasTask) {
+		if a := other.Active; a != nil && !a.IsGlobal() && slices.ContainsFunc(other.placed.OnAgent[agent], hasTask) {
 			return true
 		}
 	}
@@ -189,7 +191,7 @@ func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
 		case i == nil || i.Dormant:
 		case i.Phase() == instance.Stopping:
 			c.stopping = append(c.stopping, i)
-		case sv.responds(i.Agent):
+		case sv.agentTable.Responds(i.Agent):
 			c.classify(now, sv, sl, i)
 		}
 		if sl.current != nil {
@@ -201,8 +203,8 @@ func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
 
 func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
 	for _, sl := range slots {
-		if slices.ContainsFunc(sv.placed.onAgent[sl.agent], (*Instance).Retiring) ||
-			sv.heldForMove(sl.index) || slices.ContainsFunc(sl.all, sv.exited) {
+		if slices.ContainsFunc(sv.placed.OnAgent[sl.agent], (*Instance).Retiring) ||
+			sv.isSwitching(sl.index) || slices.ContainsFunc(sl.all, sv.exited) {
 			continue
 		}
 		sl.canary = sv.canaryIndexes[sl.index]
@@ -228,7 +230,7 @@ func (u updater) explainFullNodes() {
 	for agent := range u.global.waiting {
 		if _, known := u.refusals[agent]; !known {
 			u.refusals[agent] = placement.Refusal{
-				Agent: agent, Host: u.agentTable.byID[agent].Host, Time: u.now,
+				Agent: agent, Host: u.agentTable.ByID[agent].Host, Time: u.now,
 				Reason: placement.InsufficientCPUs, Text: "it has offered no free resources",
 			}
 		}
@@ -263,7 +265,9 @@ func (p placer) placeGlobal() error {
 	defer p.batchChanges(p.now)()
 	requests := map[*definition.App]*placement.Request{}
 	var unused []int
-	p.backups.resolveHosts(p.now, p.Service)
+	if p.volume.ResolveHosts(p.now, func(agent string) bool { return p.global.waiting[agent] != nil }) {
+		p.global.predecessors = p.predecessors()
+	}
 	for _, o := range p.batch.Offers() {
 		sl := p.global.waiting[o.Node.Agent]
 		if sl == nil || sl.dormant == nil && p.adoptVolumes(o) {
@@ -310,7 +314,8 @@ func (p placer) placeGlobal() error {
 		if err := p.launchOn(requests[a], o, &target); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(p.placed.atIndex[target.index], func(i *Instance) bool { return i.Phase() == instance.Active }) {
+		if slices.ContainsFunc(p.placed.AtIndex[target.index],
+			func(i *Instance) bool { return i.Phase() == instance.Active }) {
 			delete(p.global.waiting, o.Node.Agent) // otherwise the launch was refused, as for the quota
 		}
 	}
@@ -321,13 +326,7 @@ func (p placer) placeGlobal() error {
 // reports whether the offer holds any. It adopts all of them, so that assignAgents can choose the newest.
 func (p placer) adoptVolumes(o *placement.Offer) (found bool) {
 	for _, id := range o.Reservations() {
-		if placement.ServiceOf(id) != p.id {
-			continue
-		}
-		i := p.instance(id)
-		if i != nil && i.Dormant && i.Agent != o.Node.Agent && !(i.Lost && p.activeMove(i.Index) != nil) {
-			i.Agent, i.AgentMissing, i.Lost = o.Node.Agent, false, false
-			p.storeInstance(i)
+		if p.volume.ObserveOffered(id, o.Node.Agent) {
 			delete(p.global.waiting, o.Node.Agent)
 			p.changed[p.id] = true
 			p.driver.Revive()

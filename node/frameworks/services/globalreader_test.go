@@ -4,7 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 // newShipperWorld has a global reader of /shop/files on a, b and c, followed by the writer /shop/web on a.
@@ -50,10 +51,10 @@ func TestGlobalReaderRestartsOnANodeWithoutACopy(t *testing.T) {
 func TestGlobalReaderMakesWayForAMovedVolume(t *testing.T) {
 	w := newShipperWorld(t)
 	w.must(w.startMove(nil))
-	w.reportOn(0, protection.Copied)
+	w.reportOn(0, storage.Copied)
 	w.steps("is shop_web#4 shop_shipper#1 KILLED")
-	w.reportOn(0, protection.Finalized)
-	w.wantPhases(protection.Switched)
+	w.reportOn(0, storage.Finalized)
+	w.wantPhases(storage.Switched)
 	w.arrange(func(r *protection.ArrangementReport) {
 		if r.Action == protection.Install {
 			r.Error, r.InUse = "in use", true

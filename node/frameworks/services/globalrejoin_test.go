@@ -8,7 +8,8 @@ func TestRejoinedNodeRunsAGlobalServiceOnItsNewestVolume(t *testing.T) {
 		w.steps("lead", "nodes a b", `run :: {"id":"/db","cmd":"serve","mode":"global",`+withVolume+`}`,
 			"offer a"+moveResources, "offer b"+moveResources, "is db#1 db#2 RUNNING")
 		want := w.copyOn(newest)
-		w.s.instance(want).Generation = 3
+		w.reloadWith(w.keyOfCopy(want), "generation", 3)
+		w.steps("is db#1 db#2 RUNNING")
 
 		// One machine returns with both volumes, as it would after an attachment.
 		w.steps("nodes c", "wait 5s", "is db#1 db#2 GONE_BY_OPERATOR")

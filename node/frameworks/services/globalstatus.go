@@ -7,9 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/agents"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 )
 
 // GlobalStatus describes the nodes of a global service.
@@ -27,10 +28,10 @@ type GlobalStatus struct {
 func (sv *Service) skippedHosts() map[string][]string {
 	const notResponding = "not responding"
 	hosts := maps.Clone(sv.global.skipped)
-	for agent := range sv.unresponsiveAgents() {
-		for _, i := range sv.placed.onAgent[agent] {
+	for agent := range sv.agentTable.Unresponsive() {
+		for _, i := range sv.placed.OnAgent[agent] {
 			if i.Phase() == instance.Active && !i.Spare && !i.CutOff() && i.Evacuation == driver.NoEvacuation &&
-				sv.agentTable.byID[agent].state == agentActive {
+				sv.agentTable.ByID[agent].State == agents.Active {
 				hosts[notResponding] = append(hosts[notResponding], i.Host)
 			}
 		}
@@ -72,7 +73,7 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 		parts = append(parts, "cannot start on "+placement.ListRefusals(unfit, nil))
 	}
 	for _, i := range sv.Instances {
-		if i.Lost {
+		if sv.isLost(i) {
 			lost = append(lost, i.Host)
 		}
 		if i.Dormant && !i.Spare && now.Before(i.Backoff.Until) {

@@ -4,17 +4,18 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 )
 
 // finishSearches reports backups of the group volume, and none of anything else.
 func (w filesWorld) finishSearches(found ...backups.Backup) {
-	for _, search := range w.s.BackupSearches() {
+	for _, search := range w.s.Storage().BackupSearches() {
 		if search.Service == filesID {
-			w.s.FinishBackupSearch(w.now, search, found)
+			w.s.Storage().FinishBackupSearch(w.now, search, found)
 		} else {
-			w.s.FinishBackupSearch(w.now, search, nil)
+			w.s.Storage().FinishBackupSearch(w.now, search, nil)
 		}
 	}
 }
@@ -22,16 +23,16 @@ func (w filesWorld) finishSearches(found ...backups.Backup) {
 func (w filesWorld) finishRestore() {
 	w.t.Helper()
 	w.arrange()
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.arrange()
 }
 
 func TestNewGroupVolumeWithBackupsWaits(t *testing.T) {
 	for name, release := range map[string]func(filesWorld){
-		"for a wipe": func(w filesWorld) { w.must(w.s.WipeVolumes(w.now, w.copies(Lost)[0].Instance, nil)) },
+		"for a wipe": func(w filesWorld) { w.must(w.s.Storage().WipeVolumes(w.now, w.copies(storage.Lost)[0].Instance, nil)) },
 		"for a restore": func(w filesWorld) {
-			r := MoveRequest{Kind: protection.Restore, Service: "/shop/web", Archive: "/backups"}
-			_, err := w.s.StartMove(w.now, r, w.machines("a"))
+			r := storage.MoveRequest{Kind: storage.Restore, Service: "/shop/web", Archive: "/backups"}
+			_, err := w.s.Storage().StartMove(w.now, r, w.machines("a"))
 			w.must(err)
 			w.finishRestore()
 		},
@@ -45,10 +46,10 @@ func TestNewGroupVolumeWithBackupsWaits(t *testing.T) {
 			w.finishSearches(backups.Backup{})
 			w.steps("lead")
 			w.expectLaunch("a", false)
-			if got := w.s.Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "has backups but no volume") {
+			if got := w.s.Storage().Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "has backups but no volume") {
 				t.Errorf("got the status %+v", got)
 			}
-			if got := w.s.ExplainLoss(w.copies(Lost)[0].Service, 0).Remedy; !strings.Contains(got, "to start empty") {
+			if got := w.s.Storage().ExplainLoss(w.copies(storage.Lost)[0].Service, 0).Remedy; !strings.Contains(got, "to start empty") {
 				t.Errorf("got the remedy %q, want both choices", got)
 			}
 			release(w)
@@ -65,8 +66,8 @@ func TestNewGroupVolumeOfGlobalServiceWaitsOnlyOnHostsWithBackups(t *testing.T) 
 	w.expectLaunch("a", true)
 	w.steps("nodes a b_1 c_1")
 	w.expectLaunch("c_1", false)
-	_, err := w.s.StartMove(w.now, MoveRequest{
-		Kind: protection.Restore, Service: filesID, Index: new(0), Archive: "/backups",
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{
+		Kind: storage.Restore, Service: filesID, Index: new(0), Archive: "/backups",
 	}, w.machines("a", "b_1"))
 	w.must(err)
 	w.finishRestore()
@@ -86,8 +87,8 @@ func TestGroupVolumeInUseIsNotSearchedFor(t *testing.T) {
 	w := newFilesWorld(newWorld(t))
 	w.deploy(`"instances":1`)
 	w.runOnA()
-	if w.deploy(filesBackup); len(w.s.BackupSearches()) > 0 || len(w.s.Backups()) != 1 {
-		t.Errorf("got the searches %+v and the backups %+v", w.s.BackupSearches(), w.s.Backups())
+	if w.deploy(filesBackup); len(w.s.Storage().BackupSearches()) > 0 || len(w.s.Storage().Backups()) != 1 {
+		t.Errorf("got the searches %+v and the backups %+v", w.s.Storage().BackupSearches(), w.s.Storage().Backups())
 	}
 }
 
@@ -95,18 +96,18 @@ func TestDeletedGroupVolumeIgnoresItsBackupsUnlessItWasNeverRestored(t *testing.
 	w := newFilesWorld(newWorld(t))
 	w.deploy(filesBackup)
 	w.finishSearches(backups.Backup{})
-	if w.steps("stop /shop/web force", "wait 5s"); len(w.s.Volumes(nil)) > 0 {
-		t.Fatalf("the deleted service has left %+v", w.s.Volumes(nil))
+	if w.steps("stop /shop/web force", "wait 5s"); len(w.s.Storage().Volumes(nil)) > 0 {
+		t.Fatalf("the deleted service has left %+v", w.s.Storage().Volumes(nil))
 	}
-	if w.deploy(filesBackup); len(w.s.BackupSearches()) != 1 {
+	if w.deploy(filesBackup); len(w.s.Storage().BackupSearches()) != 1 {
 		t.Fatal("the backups are ignored, although they were never restored")
 	}
 	w.finishSearches()
 	w.runOnA()
 	task := w.names[w.s.services["/shop/web"].sortedInstances()[0].Task]
 	w.steps("stop /shop/web force", "is "+task+" KILLED", "wait 2m")
-	for _, a := range w.s.Arrangements(w.now) {
-		w.s.FinishArrangement(w.now, protection.ArrangementReport{Arrangement: a, Error: "deleted", Replaced: true})
+	for _, a := range w.s.Storage().Arrangements(w.now) {
+		w.s.Storage().FinishArrangement(w.now, protection.ArrangementReport{Arrangement: a, Error: "deleted", Replaced: true})
 	}
 	if w.steps("wait 5s", "lead"); w.s.services[filesID] != nil {
 		t.Fatal("the deleted volume is still tracked")
@@ -122,8 +123,8 @@ func TestFirstRestoreRestartsAReaderOfTheEmptyGroupVolume(t *testing.T) {
 	w.runOnA()
 	w.deploy(filesBackup)
 	w.finishSearches(backups.Backup{})
-	r := MoveRequest{Kind: protection.Restore, Service: filesID, Archive: "/backups"}
-	_, err := w.s.StartMove(w.now, r, w.machines("a"))
+	r := storage.MoveRequest{Kind: storage.Restore, Service: filesID, Archive: "/backups"}
+	_, err := w.s.Storage().StartMove(w.now, r, w.machines("a"))
 	w.must(err)
 	if w.finishRestore(); w.s.services["/shop/site"].sortedInstances()[0].Killed.IsZero() {
 		t.Error("the reader keeps running")
@@ -133,8 +134,8 @@ func TestFirstRestoreRestartsAReaderOfTheEmptyGroupVolume(t *testing.T) {
 func TestUnreadableStoreOfGroupVolumeFailsTheDeployment(t *testing.T) {
 	w := newFilesWorld(newWorld(t))
 	w.deploy(filesBackup)
-	for _, search := range w.s.BackupSearches() {
-		w.s.FailBackupSearch(w.now, search, "no such directory", true)
+	for _, search := range w.s.Storage().BackupSearches() {
+		w.s.Storage().FailBackupSearch(w.now, search, "no such directory", true)
 	}
 	w.expectLaunch("a", false)
 	if v := w.s.Summary(w.now, "/shop/web").Verdict; v.Kind != FailureBackupStore {

@@ -1,16 +1,13 @@
 package services
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 )
 
 // An operation in a recovered state may since have finished, or have been canceled or reverted. A recovery therefore
@@ -24,43 +21,20 @@ func (s *Scheduler) HeldOperations() []recovery.HeldOperation {
 	return slices.Clone(s.recoverer.current.Held)
 }
 
-// holdOperations removes everything from the store that could overwrite or delete data without a new request.
+// holdOperations keeps the services from deleting data without a new request. The catalog does the same for its moves.
 func (s *Scheduler) holdOperations() {
-	for _, id := range slices.Sorted(maps.Keys(s.releases.byID)) {
-		s.recoverer.holdWipe(s.releases.byID[id].Instance)
-		s.releases.finish(s.releases.byID[id])
-	}
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		sv := s.services[id]
-		for _, m := range sv.moves {
-			if sv.volume == nil || m.Active() { // nodes do not report the retained copies of group volumes as orphans
-				s.recoverer.holdMove(sv, m)
-			}
-		}
-		s.standbys.forgetIncomplete(sv)
-		for _, i := range sv.sortedInstances() {
-			if sv.volume != nil { // its node confirms it
-				continue
-			}
-			if i.Wipe {
-				s.recoverer.holdWipe(new(*i))
-			}
-			i.KeepVolumes() // a task may have written since
-			s.storeInstance(i)
-		}
 		if sv.App == nil && len(sv.Instances) > 0 {
 			s.holdDeletion(sv)
 		}
 		if indexes := sv.unfinishedIndexes(); len(indexes) > 0 {
 			s.recoverer.current.Unfinished[id] = indexes
 		}
-		if backupsKept(sv.App) > 0 {
-			s.recoverer.current.RetentionHeld = append(s.recoverer.current.RetentionHeld, id)
-		}
 	}
-	for id := range s.releases.undeleted {
-		s.releases.dropUndeletedRecord(id) // other volumes may have replaced these since
-	}
+	s.recoverer.current.RetentionHeld = slices.DeleteFunc(s.storage.IDs(), func(id string) bool {
+		return backupsKept(s.storage.App(id)) == 0
+	})
 	for _, d := range s.deployments {
 		d.Undo = time.Time{} // rolling back the creation of a service deletes it
 		s.write(deploymentKeys+d.ID, d)
@@ -75,40 +49,15 @@ func backupsKept(a *definition.App) int {
 	return a.Backup.Keep
 }
 
-func (rec *recoverer) holdWipe(i *Instance) {
-	rec.current.Hold(recovery.HeldOperation{
-		Kind: recovery.HeldWipe, Target: i.Service, Wiped: i,
-		What: fmt.Sprintf("delete the volumes of %s on %s", i.ID(), i.Host),
-	})
-}
-
-// holdMove also removes a finished move, whose retained volumes may be in use again. They become orphans.
-func (rec *recoverer) holdMove(sv *Service, m *protection.Move) {
-	rec.write(moveKeys+m.ID, nil)
-	if i := sv.residentAt(m.Index); i != nil {
-		m.Source = i.ID()
-	}
-	h := recovery.HeldOperation{Kind: m.Kind, Target: m.Service, Move: m}
-	switch which := fmt.Sprintf("instance %d of %s", m.Index, m.Service); {
-	case !m.Active():
-		return
-	case m.Reverting:
-		h.Kind, h.What = protection.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Secondary.Host)
-	case m.RestoresCopy():
-		h.What = fmt.Sprintf("replace the data of %s with its copy on %s", which, m.From.Host)
-	case m.Kind == protection.Restore:
-		h.What = fmt.Sprintf("replace the data of %s with %s", which, cmp.Or(m.Archive, "an uploaded backup"))
-	default:
-		h.What = fmt.Sprintf("move %s from %s to %s", which, m.FromHost, m.Host)
-	}
-	rec.current.Hold(h)
-}
-
 // holdDeletion gives a service its definition back. If its instances were already stopping, it stays scaled to 0.
 func (s *Scheduler) holdDeletion(sv *Service) {
 	if sv.Active == nil { // the definition is unreadable, so the volumes become orphans
 		for _, i := range sv.sortedInstances() {
-			sv.deleteInstance(i)
+			if i.Resident() {
+				sv.volume.Orphan(i)
+			} else {
+				sv.deleteInstance(i)
+			}
 		}
 		return
 	}
@@ -127,48 +76,20 @@ func (s *Scheduler) holdDeletion(sv *Service) {
 
 // obsolete returns why an operation no longer applies, or "".
 func (s *Scheduler) obsolete(h recovery.HeldOperation) string {
-	switch sv := s.services[h.Target]; {
-	case h.Wiped != nil:
-		if _, m := s.mover.withSecondary(h.Wiped.ID()); m != nil || s.instance(h.Wiped.ID()) != nil {
-			return "an instance uses these volumes"
-		}
-		if f := s.recoverer.current.SightingOf(h.Wiped.ID()); f != nil && f.UsedSince(h.Wiped) {
-			return "an instance has used these volumes since"
-		}
-	case h.Move == nil && h.Kind != recovery.HeldDeletion:
-	case sv == nil || sv.App == nil:
+	if h.Kind == recovery.HeldDeletion && s.App(h.Target) == nil {
 		return "the service no longer exists"
-	case h.Move == nil:
-	case h.Move.RestoresCopy():
-		return "the copy must be chosen again"
-	case h.Kind == protection.Restore && h.Move.Archive == "":
-		return "the upload must be repeated"
-	default:
-		if i := sv.residentAt(h.Move.Index); i != nil && i.ID() != h.Move.Source {
-			return "the instance has since switched to other volumes, on " + i.Host
-		}
 	}
-	return ""
+	return s.storage.WhyObsolete(h)
 }
 
 // repeat issues the request for a held operation again.
-func (s *Scheduler) repeat(now time.Time, h recovery.HeldOperation, machines []placement.Machine) (err error) {
+func (s *Scheduler) repeat(now time.Time, h recovery.HeldOperation, machines []placement.Machine) error {
 	if why := s.obsolete(h); why != "" {
 		return invalid("/id", "%s no longer applies, because %s: discard it", h.ID(), why)
 	}
-	switch m := h.Move; h.Kind {
-	case recovery.HeldWipe:
-		if s.releases.byID[h.Wiped.ID()] == nil {
-			s.releases.start(h.Wiped)
-		}
-	case recovery.HeldDeletion:
-		_, err = s.Apply(now, Change{h.Target: nil}, true)
-	case protection.Revert:
-		err = s.AttachVolumes(now, m.Secondary.ID(), m.Index, machines)
-	case protection.Relocation, protection.Restore:
-		_, err = s.StartMove(now, MoveRequest{
-			Kind: m.Kind, Service: m.Service, Index: &m.Index, Agent: m.Agent, Archive: m.Archive, Secret: m.Secret,
-		}, machines)
+	if h.Kind == recovery.HeldDeletion {
+		_, err := s.Apply(now, Change{h.Target: nil}, true)
+		return err
 	}
-	return err
+	return s.storage.Repeat(now, h, machines)
 }

@@ -90,12 +90,12 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 // service. An incomplete set is not stored, so the service keeps its image if the leader changes. For a service
 // without instances, one node that could run it is sufficient.
 func (im *images) recordHostPull(now time.Time, sv *Service, name, peer string) bool {
-	im.refreshAgents()
-	hosts, pulls := sv.placed.onAgent, map[string]time.Time{}
-	for _, agent := range im.agentTable.source {
+	im.agentTable.Refresh()
+	hosts, pulls := sv.placed.OnAgent, map[string]time.Time{}
+	for _, agent := range im.agentTable.Source {
 		switch id := agent.GetInfo().GetId().GetValue(); {
 		case len(hosts) == 0 && agent.GetPeerId() == peer:
-			if m, exists := im.agentTable.byID[id]; exists && placement.Matcher(sv.App)(m.Node) {
+			if m, exists := im.agentTable.ByID[id]; exists && placement.Matcher(sv.App)(m.Node) {
 				return true
 			}
 		case hosts[id] == nil:

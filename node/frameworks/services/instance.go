@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 )
@@ -73,17 +73,14 @@ func (sv *Service) index(i *Instance) {
 
 // locate must be called when one of the service's instances has been added or changed.
 func (sv *Service) locate(i *Instance) {
-	if before, known := sv.placed.of[i]; known {
+	if before, known := sv.placed.Of[i]; known {
 		sv.touch(before)
 	}
-	sv.placed.put(i, location{i.Index, i.Agent})
-	sv.touch(sv.placed.of[i])
+	sv.placed.Put(i, instance.Location{Index: i.Index, Agent: i.Agent})
+	sv.touch(sv.placed.Of[i])
 }
 
 func (s *state) track(i *Instance, tasks []string) {
-	if isGroupVolume(i.Service) { // it has never had a task
-		return
-	}
 	for _, task := range tasks {
 		s.driver.Track(task, i.Agent)
 	}
@@ -99,8 +96,8 @@ func (s *state) untrack(i *Instance) {
 func (sv *Service) unindex(i *Instance) {
 	delete(sv.tasks, i.Task)
 	delete(sv.Instances, i.Task)
-	sv.touch(sv.placed.of[i])
-	sv.placed.remove(i)
+	sv.touch(sv.placed.Of[i])
+	sv.placed.Remove(i)
 	for _, m := range i.Members {
 		delete(sv.members, m.Task)
 	}
@@ -130,19 +127,20 @@ func (sv *Service) suspend(i *Instance) {
 }
 
 // keepIndex replaces a removed instance with a placeholder that has a new ID. The placeholder ensures that the removed
-// instance's index is reused.
-func (sv *Service) keepIndex(removed *Instance) {
+// instance's index is reused. neverRan tells that the first launch on its volumes has failed.
+func (sv *Service) keepIndex(removed *Instance, neverRan bool) {
 	if removed.Spare {
 		return
 	}
 	task := placement.TaskID(placement.InstanceID(sv.id, sv.driver.UUID()), 0)
 	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true}
-	i.Exit, i.Generation, i.Cost = removed.Exit, removed.Generation, removed.Cost
+	i.Exit = removed.Exit
+	i.Cost = removed.Cost
 	if sv.Active != nil && sv.Active.IsGlobal() && !removed.CutOff() && sv.downForUpdate(removed) {
 		// The node still counts as down, so that an update does not stop another node in the meantime.
 		i.Agent, i.Host, i.State = removed.Agent, removed.Host, mesos.TaskState_TASK_KILLED.String()
 	}
-	if removed.Provisional && !removed.Backoff.Until.IsZero() && sv.backsOffAlone(removed) {
+	if neverRan && !removed.Backoff.Until.IsZero() && sv.backsOffAlone(removed) {
 		// Each failed first launch replaces the instance, so its successor must continue the backoff.
 		i.Backoff, i.Config, i.Version = removed.Backoff, removed.Config, removed.Version
 		i.Agent, i.Host = removed.Agent, removed.Host
@@ -162,3 +160,6 @@ func (s *state) kill(now time.Time, i *Instance) {
 }
 
 func seconds(s float64) time.Duration { return definition.Duration(s) }
+
+// isLost reports whether an instance has volumes on a node that is gone.
+func (sv *Service) isLost(i *Instance) bool { return sv.volume.CopyOf(i).IsLost() }

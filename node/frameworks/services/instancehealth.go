@@ -48,7 +48,7 @@ func (sv *Service) healthOf(now time.Time, i *Instance) InstanceHealth {
 		h.Ready = true
 	case sv.exited(i):
 		h.Task, h.Fault = i.Exit.Task, cmp.Or(i.Exit.Message, i.State)
-	case i.Lost:
+	case sv.isLost(i):
 		h.Task, h.Fault = failingTask(i), "its volume is lost"
 	case i.Healthy != nil && !*i.Healthy:
 		h.Task, h.Fault = failingTask(i), cmp.Or(i.Cause, "it fails its health check")

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 )
 
 // Kill kills the instances with the given instance IDs or task IDs, and returns the killed instances. Unknown IDs are
@@ -26,13 +26,6 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 	for _, task := range slices.Sorted(maps.Keys(byTask)) {
 		named, killed = append(named, byTask[task]), append(killed, *byTask[task])
 	}
-	if at := slices.IndexFunc(named, func(i *Instance) bool { return isGroupVolume(i.Service) }); at >= 0 {
-		if !wipe || len(named) > 1 {
-			return nil, nil, invalid("/", "%s is a copy of a group volume, and has no task", named[at].ID())
-		}
-		defer s.Tick(now)
-		return killed, nil, s.forgetLostCopy(s.services[named[at].Service], named[at])
-	}
 	if shrink {
 		d, err := s.shrink(now, named, force)
 		if err != nil {
@@ -46,8 +39,11 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 			s.kill(now, i)
 		}
 		s.changed[i.Service] = true
-		if wipe {
-			s.releases.wipe(s.services[i.Service], i)
+		if sv := s.services[i.Service]; wipe && i.Resident() {
+			sv.volume.Wipe(i)
+		} else if wipe {
+			sv.deleteInstance(i)
+			sv.keepIndex(i, false)
 		}
 	}
 	s.Tick(now)

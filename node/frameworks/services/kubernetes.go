@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
 	"muster/node/netmap/exposed"
 	"muster/offers/tenant"
 )

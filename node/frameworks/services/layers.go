@@ -6,9 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -34,11 +37,11 @@ type layer struct {
 }
 
 // replicaOf identifies an instance across a stop and a start, after which a global service may have other indexes.
-func replicaOf(a *definition.App, index int, agent string) location {
+func replicaOf(a *definition.App, index int, agent string) instance.Location {
 	if a.IsGlobal() {
-		return location{agent: agent}
+		return instance.Location{Agent: agent}
 	}
-	return location{index: index}
+	return instance.Location{Index: index}
 }
 
 // keepsLayers reports whether a is a Compose service, other than the container of a `compose run`.
@@ -48,12 +51,12 @@ func keepsLayers(a *definition.App) bool {
 
 // freeLayer returns a replica's layer if a new task of a definition can use it, or else nil. A replica that was stopped
 // during an outage has two, of which it prefers the one on an available node.
-func (sv *Service) freeLayer(a *definition.App, of location) (found *layer) {
-	candidates := sv.placedLayers.atIndex[of.index]
+func (sv *Service) freeLayer(a *definition.App, of instance.Location) (found *layer) {
+	candidates := sv.placedLayers.AtIndex[of.Index]
 	if a.IsGlobal() {
-		candidates = sv.placedLayers.onAgent[of.agent]
+		candidates = sv.placedLayers.OnAgent[of.Agent]
 	}
-	isAway := func(l *layer) bool { return sv.agentTable.byID[l.Agent].state != agentActive }
+	isAway := func(l *layer) bool { return sv.agentTable.ByID[l.Agent].State != agents.Active }
 	precedes := func(a, b *layer) bool { return cmp.Or(compareBool(isAway(a), isAway(b)), cmp.Compare(a.ID, b.ID)) < 0 }
 	for _, l := range candidates {
 		if l.Digest == a.ContainerDigest() && !sv.usesLayer(l) && (found == nil || precedes(l, found)) {
@@ -65,7 +68,7 @@ func (sv *Service) freeLayer(a *definition.App, of location) (found *layer) {
 
 // usesLayer reports whether a task may be using a layer. The layer of an adopted task may be unknown.
 func (sv *Service) usesLayer(l *layer) bool {
-	return slices.ContainsFunc(sv.placed.onAgent[l.Agent], func(i *Instance) bool {
+	return slices.ContainsFunc(sv.placed.OnAgent[l.Agent], func(i *Instance) bool {
 		return !i.Dormant && (i.Layer == l.ID || i.Layer == "" && i.Index == l.Index)
 	})
 }
@@ -99,7 +102,7 @@ func (p placer) addLayerLabel(labels map[string]string, a *definition.App, index
 	if !keepsLayers(a) {
 		return
 	}
-	if l := p.freeLayer(a, location{index, agent}); l != nil && l.Agent == agent {
+	if l := p.freeLayer(a, instance.Location{Index: index, Agent: agent}); l != nil && l.Agent == agent {
 		labels[tasklabel.WritableLayer] = l.ID
 	} else {
 		labels[tasklabel.WritableLayer] = p.driver.UUID()
@@ -131,9 +134,9 @@ func (rec *recoverer) adoptLayer(sv *Service, i *Instance) {
 
 func (sv *Service) addLayer(l *layer) {
 	setKey(&sv.layers, l.ID, l)
-	sv.usage.invalidate(sv.placedLayers.of[l].index)
-	sv.placedLayers.put(l, location{l.Index, l.Agent})
-	sv.touch(sv.placedLayers.of[l])
+	sv.usage.invalidate(sv.placedLayers.Of[l].Index)
+	sv.placedLayers.Put(l, instance.Location{Index: l.Index, Agent: l.Agent})
+	sv.touch(sv.placedLayers.Of[l])
 }
 
 func (s *Scheduler) loadLayer(value []byte) error {
@@ -143,7 +146,7 @@ func (s *Scheduler) loadLayer(value []byte) error {
 	}
 	sv := s.services[l.Service]
 	if sv == nil {
-		return errNoService
+		return storage.ErrNoService
 	}
 	sv.addLayer(l)
 	return nil
@@ -162,7 +165,7 @@ func (u updater) pruneLayers() {
 	for _, l := range inScope(u.scope, u.placedLayers) {
 		if obsolete(l) {
 			delete(u.layers, l.ID)
-			u.placedLayers.remove(l)
+			u.placedLayers.Remove(l)
 			u.usage.invalidate(l.Index)
 			u.write(layerKeys+l.ID, nil)
 			if u.recoverer.current != nil {
@@ -175,7 +178,7 @@ func (u updater) pruneLayers() {
 // obsoleteLayerTest returns a function that reports whether a layer's replica has been replaced or scaled away.
 func (u updater) obsoleteLayerTest() func(*layer) bool {
 	a, used := u.Active, map[string]bool{}
-	hasLayer := map[location]bool{} // has a key for each replica
+	hasLayer := map[instance.Location]bool{} // has a key for each replica
 	instances := inScope(u.scope, u.placed)
 	settled := len(u.Instances) - len(instances)
 	for _, i := range instances {
@@ -186,9 +189,9 @@ func (u updater) obsoleteLayerTest() func(*layer) bool {
 	}
 	return func(l *layer) bool {
 		replaced, exists := hasLayer[replicaOf(a, l.Index, l.Agent)]
-		_, isMember := u.agentTable.byID[l.Agent]
+		_, isMember := u.agentTable.ByID[l.Agent]
 		scaledAway := !exists && settled+len(hasLayer) >= a.Instances &&
-			(!a.IsGlobal() || u.agentTable.byID != nil && !isMember)
+			(!a.IsGlobal() || u.agentTable.ByID != nil && !isMember)
 		return !used[l.ID] && (replaced || scaledAway)
 	}
 }
@@ -209,21 +212,22 @@ func (s *Scheduler) ObsoleteLayers(ids []string) []string {
 
 // placeOnLayers starts tasks on the nodes that have their layers. It returns the slots that may use any node.
 func (p placer) placeOnLayers(r *placement.Request, slots []*slot) (rest []*slot, err error) {
-	p.refreshAgents()
+	p.agentTable.Refresh()
 	matches := placement.Matcher(r.App)
 	for _, sl := range slots {
-		l := p.freeLayer(r.App, location{index: sl.index})
+		l := p.freeLayer(r.App, instance.Location{Index: sl.index})
 		if l == nil || l.launches >= maxLayerLaunches || p.driver.Evacuation(l.Agent) != driver.NoEvacuation {
 			rest = append(rest, sl)
 			continue
 		}
 		l.waitingSince = cmp.Or(l.waitingSince, p.now)
-		switch o, m := p.offerOn(l.Agent, r), p.agentTable.byID[l.Agent]; {
+		switch o, m := p.offerOn(l.Agent, r), p.agentTable.ByID[l.Agent]; {
 		case o != nil:
 			if err := p.launchOn(r, o, sl); err != nil {
 				return nil, err
 			}
-		case m.state != agentActive || !matches(m.Node) || p.homesOf(p.id).HasLeft(p.groupMounts(), l.Agent) ||
+		case m.State != agents.Active || !matches(m.Node) ||
+			p.storage.Homes(p.id).HasLeft(p.volume.GroupMounts(), l.Agent) ||
 			p.now.Sub(l.waitingSince).Abs() >= layerWait:
 			rest = append(rest, sl)
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 )

@@ -10,9 +10,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/storage"
 )
-
-var errNoService = errors.New("its service does not exist")
 
 // load restores the state from the stored entries. An unreadable entry is left in the store and reported by Problems.
 // The other entries are loaded normally.
@@ -21,16 +20,26 @@ func (s *Scheduler) load(entries map[string][]byte) {
 	for _, key := range keys {
 		if id, ok := strings.CutPrefix(key, serviceKeys); ok && strings.HasPrefix(id, "/") {
 			s.loadService(id, entries[key])
-		} else if strings.HasPrefix(key, trackedKeys+"/") {
-			if err := s.loadTrackedVolume(entries[key]); err != nil {
-				s.problems[key] = "failed to read the stored entry: " + err.Error()
-			}
 		}
 	}
+	var shared []string // the instances of which the catalog reads a part
 	for _, key := range keys {
-		if err := s.loadEntry(key, entries); err != nil {
-			s.problems[key] = "failed to read the stored entry: " + err.Error()
+		var err error
+		if strings.HasPrefix(key, instanceKeys) || strings.HasPrefix(key, vacancyKeys) {
+			var isShared bool
+			isShared, err = s.loadInstance(key, entries[key])
+			if isShared {
+				shared = append(shared, key)
+			}
+		} else {
+			err = s.loadEntry(key, entries)
 		}
+		s.reportUnreadable(key, err)
+	}
+
+	s.storage.SetRecovery(s.recoverer.current)
+	for key, err := range s.storage.Load(entries, shared) {
+		s.reportUnreadable(key, err)
 	}
 	for id := range s.services {
 		s.changed[id] = true
@@ -46,8 +55,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	if err == nil && (r.App != nil && r.App.ID != id || r.Active != nil && r.Active.ID != id) {
 		err = errors.New("the stored definition has a different ID")
 	}
-	sv := &Service{state: s.state, id: id, Instances: map[string]*Instance{}}
-	s.services[id] = sv
+	sv := s.addService(id)
 	if err != nil {
 		// Give the service a placeholder definition and no active definition. The service is then still listed, and its
 		// instances keep running.
@@ -71,8 +79,6 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 	switch value := entries[key]; {
 	case strings.HasPrefix(key, versionKeys):
 		return s.loadVersion(value)
-	case strings.HasPrefix(key, instanceKeys), strings.HasPrefix(key, vacancyKeys):
-		return s.loadInstance(key, value)
 	case strings.HasPrefix(key, groupKeys+"/"):
 		var g Group
 		if err := json.Unmarshal(value, &g); err != nil {
@@ -87,18 +93,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		return json.Unmarshal(value, &s.recoverer.recovered)
 	case strings.HasPrefix(key, recoveryKey):
 		return s.recoverer.loadRecovery(key, value)
-	case strings.HasPrefix(key, undeletedKeys):
-		return s.releases.loadUndeleted(key[len(undeletedKeys):], value)
 	case strings.HasPrefix(key, layerKeys):
 		return s.loadLayer(value)
-	case strings.HasPrefix(key, standbyKeys):
-		return s.standbys.load(value)
-	case strings.HasPrefix(key, moveKeys):
-		return s.mover.load(value)
-	case strings.HasPrefix(key, backupKeys+"/"):
-		return s.backups.load(key[len(backupKeys):], value)
-	case strings.HasPrefix(key, resultKeys):
-		return s.backups.loadResult(key, value)
 	case strings.HasPrefix(key, pastKeys):
 		var p past
 		if err := json.Unmarshal(value, &p); err != nil {
@@ -116,7 +112,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 	return nil
 }
 
-func (s *Scheduler) loadInstance(key string, value []byte) error {
+// loadInstance leaves an instance with volumes to the catalog. It reports whether the catalog must read the entry.
+func (s *Scheduler) loadInstance(key string, value []byte) (isShared bool, _ error) {
 	i := &Instance{}
 	if err := json.Unmarshal(value, i); err != nil {
 		// If the unreadable instance belongs to a service with volumes, quarantine the service. Otherwise a replacement
@@ -124,15 +121,21 @@ func (s *Scheduler) loadInstance(key string, value []byte) error {
 		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.IsResident() {
 			sv.quarantine(fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 		}
-		return err
+		return false, err
 	}
-	switch sv := s.services[i.Service]; {
-	case i.Dormant && i.Wipe:
-		s.releases.add(i)
-	case sv == nil:
-		return errNoService
-	default:
-		sv.index(i)
+	if i.Resident() {
+		return true, nil
 	}
-	return nil
+	sv := s.services[i.Service]
+	if sv == nil {
+		return false, storage.ErrNoService
+	}
+	sv.index(i)
+	return i.Vacant(), nil
+}
+
+func (s *Scheduler) reportUnreadable(key string, err error) {
+	if err != nil {
+		s.problems[key] = "failed to read the stored entry: " + err.Error()
+	}
 }

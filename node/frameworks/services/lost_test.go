@@ -7,7 +7,8 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/offers/extension/generation"
 )
@@ -17,9 +18,9 @@ func newBackedUpWorld(t *testing.T, mode, onLoss string) moveWorld {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes a")
 	w.createBackedUp(mode, onLoss)
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.s.Storage().FinishBackupSearch(w.now, w.s.Storage().BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "wait 61s")
-	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
+	w.s.Storage().FinishBackup(w.now, "/db", 0, protection.BackupResult{Source: w.s.Storage().Backups()[0].Instance, Lineage: "first"})
 	return w
 }
 
@@ -40,19 +41,19 @@ func (w moveWorld) wantStart(offered string, want bool) {
 
 func (w moveWorld) restore(on string) {
 	w.t.Helper()
-	r := MoveRequest{Kind: protection.Restore, Service: "/db", Index: new(0), Archive: "/backups"}
+	r := storage.MoveRequest{Kind: storage.Restore, Service: "/db", Index: new(0), Archive: "/backups"}
 	target := w.machine(on, moveResources)
-	_, err := w.s.StartMove(w.now, r, []placement.Machine{target})
+	_, err := w.s.Storage().StartMove(w.now, r, []placement.Machine{target})
 	w.must(err)
 }
 
 func (w moveWorld) finishRestoreOfLost() {
 	w.t.Helper()
 	restored := w.move().Secondary.ID()
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.wantStart("b:a", true)
-	all := slices.DeleteFunc(w.s.Volumes(nil), func(v VolumeSet) bool { return v.State == Wiping })
-	if len(all) != 1 || all[0].Instance != restored || all[0].State != InUse {
+	all := slices.DeleteFunc(w.s.Storage().Volumes(nil), func(v storage.VolumeSet) bool { return v.State == storage.Wiping })
+	if len(all) != 1 || all[0].Instance != restored || all[0].State != storage.InUse {
 		w.t.Errorf("got the volumes %+v, want only the restored one, in use", all)
 	}
 }
@@ -68,19 +69,19 @@ func TestLostVolumeWaitsUntilItIsWiped(t *testing.T) {
 		w.wantStart("b:a", false)
 		w.steps("lead")
 		w.wantStart("b:a", false)
-		if b := w.s.Backups()[0]; b.State != Lost || b.Due || !strings.Contains(b.Error, "muster volume restore") {
+		if b := w.s.Storage().Backups()[0]; b.State != storage.Lost || b.Due || !strings.Contains(b.Error, "muster volume restore") {
 			t.Errorf("got the backup status %+v, want the loss and its remedy", b)
 		}
 		if st, _, _ := w.s.Service(w.now, "/db"); !strings.Contains(st.Refusals[0].Text, "has lost its volume") {
 			t.Errorf("got the refusals %+v, want the loss", st.Refusals)
 		}
-		if q := w.s.BackupQuery("/db", 0); q.Lineage != "first" {
+		if q := w.s.Storage().BackupQuery("/db", 0); q.Lineage != "first" {
 			t.Errorf("got the query %+v, want the lineage of the lost volume", q)
 		}
 		w.steps("destroy db#1")
 		w.wantStart("b:a", true)
 		w.steps("is db#2 RUNNING", "is db#2 GONE_BY_OPERATOR")
-		if q := w.s.BackupQuery("/db", 0); q.Lineage != "" {
+		if q := w.s.Storage().BackupQuery("/db", 0); q.Lineage != "" {
 			t.Errorf("got the query %+v for another volume", q)
 		}
 	})
@@ -98,11 +99,11 @@ func TestLostVolumeOutlastsScalingAndTheBackupField(t *testing.T) {
 func TestLostVolumeIsRestoredAutomaticallyAndNeverStartsEmpty(t *testing.T) {
 	inBothModes(t, "restore", func(t *testing.T, w moveWorld) {
 		w.wantStart("b:a", false)
-		w.report(protection.FailedPermanently)
-		if w.wantStart("b:a", false); w.move().Phase != protection.Failed {
+		w.report(storage.FailedPermanently)
+		if w.wantStart("b:a", false); w.move().Phase != storage.Failed {
 			t.Fatalf("got %+v, want the failed restore to stay", w.move())
 		}
-		w.must(w.s.CancelMove(w.now, w.move().ID))
+		w.must(w.s.Storage().CancelMove(w.now, w.move().ID))
 		w.wantStart("b:a", false)
 		w.steps("lead")
 		w.finishRestoreOfLost()
@@ -112,7 +113,7 @@ func TestLostVolumeIsRestoredAutomaticallyAndNeverStartsEmpty(t *testing.T) {
 func TestGlobalServiceWaitsOnTheReplacementOfAnUnreachableNode(t *testing.T) {
 	w := newBackedUpWorld(t, "global", "restore")
 	w.steps("nodes a=unreachable b c", "is db#1 UNREACHABLE")
-	if w.wantStart("b:a", false); len(w.s.Moves()) > 0 {
+	if w.wantStart("b:a", false); len(w.s.Storage().Moves()) > 0 {
 		t.Error("a restore has started although the node may return")
 	}
 	w.wantStart("c", true)
@@ -120,19 +121,19 @@ func TestGlobalServiceWaitsOnTheReplacementOfAnUnreachableNode(t *testing.T) {
 
 func TestGlobalInstanceIsRestoredOnItsNode(t *testing.T) {
 	w := newBackedUpWorld(t, "global", "wait")
-	if got, want := w.s.BackupQuery("/db", 0), (backups.Query{Node: "a"}); got != want {
+	if got, want := w.s.Storage().BackupQuery("/db", 0), (backups.Query{Node: "a"}); got != want {
 		t.Errorf("got the query %+v, want %+v", got, want)
 	}
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.steps("is db#1 KILLED")
 	w.wantStart("a", false)
 	w.steps("nodes a b") // the service now waits for offers
 	w.wantStart("a", false)
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.wantStart("a", true)
-	if m := w.move(); m.Phase != protection.Switched || m.Current.ID() == m.Source || m.Secondary.ID() != m.Source {
+	if m := w.move(); m.Phase != storage.Switched || m.Current.ID() == m.Source || m.Secondary.ID() != m.Source {
 		t.Errorf("got %+v, want new volumes, and the previous ones retained", m)
 	}
 }
@@ -142,10 +143,10 @@ func TestGlobalRestoreWaitsForRestartsButNotForUnreachableNodes(t *testing.T) {
 	w.steps("nodes a b", "wait 5s", "offer b"+moveResources)
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	if w.report(protection.Copied); w.move().Phase != protection.Ready {
+	if w.report(storage.Copied); w.move().Phase != storage.Ready {
 		t.Errorf("got the phase %s while another instance is starting", w.move().Phase)
 	}
-	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != protection.Stopping {
+	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != storage.Stopping {
 		t.Errorf("the restore waits for an unreachable node: %s", w.move().Waiting)
 	}
 }
@@ -157,7 +158,7 @@ func (w moveWorld) declareReplacement(successor string) {
 func TestVolumeIsRestoredOnlyOnTheDeclaredReplacement(t *testing.T) {
 	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
 		w.declareReplacement("another")
-		if w.wantStart("b:a", false); len(w.s.Moves()) > 0 {
+		if w.wantStart("b:a", false); len(w.s.Storage().Moves()) > 0 {
 			t.Fatal("a restore has started on a node that only has the same hostname")
 		}
 		w.declareReplacement("agent-b")
@@ -175,7 +176,7 @@ func (w moveWorld) startRollout(wave, container string) {
 func (w moveWorld) wantCommand(want string) {
 	w.t.Helper()
 	sv := w.s.services["/db"]
-	if got := sv.definitionOf(sv.residentAt(0)).Cmd; got != want || !sv.inRollout() {
+	if got := sv.definitionOf(sv.volume.InstanceAt(0)).Cmd; got != want || !sv.inRollout() {
 		w.t.Errorf("the instance runs %q, want %q; in a rollout: %v", got, want, sv.inRollout())
 	}
 }
@@ -202,11 +203,11 @@ func TestRestoreBeforeItsWaveDoesNotNeedTheNewImage(t *testing.T) {
 	w.startRollout(`{"labels":{"ring":"pilot"}}`, `"docker":{"image":"missing"},`)
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	if w.report(protection.Copied); w.move().Phase != protection.Stopping {
+	if w.report(storage.Copied); w.move().Phase != storage.Stopping {
 		t.Fatalf("the restore waits: %s", w.move().Waiting)
 	}
 	w.steps("is db#1 KILLED")
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.wantStart("a", true)
 	w.wantCommand("serve")
 }
@@ -220,8 +221,8 @@ func TestReplacedVolumeWithoutBackupDoesNotStartEmpty(t *testing.T) {
 				w.steps(`change /db force :: {"backup":null}`, "is db#1 FAILED", "nodes b", "wait 5s")
 				w.wantStart("b:a", false)
 				w.steps("is db#1 "+state, "lead")
-				if w.wantStart("b:a", false); w.s.Volumes(nil)[0].State != Lost {
-					t.Errorf("got %+v, want a lost volume", w.s.Volumes(nil))
+				if w.wantStart("b:a", false); w.s.Storage().Volumes(nil)[0].State != storage.Lost {
+					t.Errorf("got %+v, want a lost volume", w.s.Storage().Volumes(nil))
 				}
 				w.steps("destroy db#1")
 				w.wantStart("b:a", true)
@@ -238,7 +239,7 @@ func TestLostInstanceIsRestoredWhileCanariesAwaitPromotion(t *testing.T) {
 			if !w.replaceNode().s.services["/db"].inCanary() {
 				t.Fatal("the update does not await promotion")
 			}
-			if w.wantStart("b:a", false); len(w.s.Moves()) == 0 {
+			if w.wantStart("b:a", false); len(w.s.Storage().Moves()) == 0 {
 				t.Fatal("no restore has started")
 			}
 			w.finishRestoreOfLost()
@@ -268,12 +269,12 @@ func TestGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) 
 
 func TestGlobalInstanceKeepsItsVolumeWhileItsNodeDoesNotMatch(t *testing.T) {
 	w := newBackedUpWorld(t, "global", "restore")
-	before := w.s.Volumes(nil)[0].Instance
+	before := w.s.Storage().Volumes(nil)[0].Instance
 	w.steps(`change /db force :: {"constraints":[["hostname","IS","typo"]]}`, "is db#1 KILLED", "wait 1h", "lead")
 	w.wantStart("a", false)
 	w.steps(`change /db force :: {"constraints":[]}`)
-	if w.wantStart("a", true); w.s.services["/db"].residentAt(0).ID() != before {
-		t.Errorf("got the volumes %+v, want %s", w.s.Volumes(nil), before)
+	if w.wantStart("a", true); w.s.services["/db"].volume.InstanceAt(0).ID() != before {
+		t.Errorf("got the volumes %+v, want %s", w.s.Storage().Volumes(nil), before)
 	}
 }
 
@@ -284,7 +285,7 @@ func TestLostCanaryIsNotRestoredWithTheStableVersion(t *testing.T) {
 	w.steps("is db#2 RUNNING", "nodes b")
 	w.members[0].Info.Hostname = new("a")
 	w.steps("wait 5s", "is db#2 GONE_BY_OPERATOR")
-	if w.wantStart("b:a", false); len(w.s.Moves()) > 0 {
+	if w.wantStart("b:a", false); len(w.s.Storage().Moves()) > 0 {
 		t.Error("a restore has started")
 	}
 }
@@ -293,8 +294,8 @@ func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
 	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
 		w.declareReplacement("agent-b")
 		w.wantStart("b:a", false)
-		for _, want := range []string{protection.Copying, protection.Failed} {
-			if w.report(protection.FailedPermanently); w.move().Phase != want {
+		for _, want := range []string{storage.Copying, storage.Failed} {
+			if w.report(storage.FailedPermanently); w.move().Phase != want {
 				t.Fatalf("got the phase %s, want %s", w.move().Phase, want)
 			}
 			w.steps("wait 20m")
@@ -355,7 +356,7 @@ func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
 			w := newBackedUpWorld(t, mode, "wait")
 			first := w.copyOn("a")
 			w.steps("destroy db#1", "is db#1 KILLED")
-			w.s.CancelWipe(w.now, first)
+			w.s.Storage().CancelWipe(w.now, first)
 			w.wantStart("a", true)
 			want, task := w.copyOn("a"), "db#2"
 			if !swap {
@@ -363,7 +364,7 @@ func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
 			}
 			for n, id := range slices.Compact([]string{first, want}) {
 				w.steps("is " + task + " RUNNING")
-				w.must(w.s.AttachVolumes(w.now, id, 0, w.reservations()))
+				w.must(w.s.Storage().AttachVolumes(w.now, id, 0, w.reservations()))
 				w.steps("is " + task + " KILLED")
 				w.wantStart("a", true)
 				task = fmt.Sprint("db#", n+3)
@@ -373,7 +374,7 @@ func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
 			for _, i := range w.s.services["/db"].sortedInstances() {
 				w.steps("wait 5s", "is "+w.names[i.Task]+" GONE_BY_OPERATOR")
 			}
-			if lost := w.s.Backups(); mode == "global" && (len(lost) != 1 || lost[0].Instance != want) {
+			if lost := w.s.Storage().Backups(); mode == "global" && (len(lost) != 1 || lost[0].Instance != want) {
 				t.Errorf("got the losses %+v, want only that of the attached volume", lost)
 			}
 			w.reserved["agent-b"] = w.reserved["agent-a"]

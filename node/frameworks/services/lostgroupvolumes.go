@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/offers/extension/generation"
 )
@@ -47,10 +48,10 @@ func (s *state) stopAwaitingCopy(c groupVolumeCopy) {
 }
 
 func (s *state) reachableHosts() map[string]bool {
-	s.refreshAgents()
+	s.agentTable.Refresh()
 	hosts := map[string]bool{}
-	for _, m := range s.agentTable.byID {
-		hosts[m.Host] = hosts[m.Host] || m.state != agentUnreachable
+	for _, m := range s.agentTable.ByID {
+		hosts[m.Host] = hosts[m.Host] || m.State != agents.Unreachable
 	}
 	return hosts
 }
@@ -82,7 +83,7 @@ func (sv *Service) awaitingGroupVolume() *Instance {
 	if !sv.failedForGroupVolume() {
 		return nil
 	}
-	for _, i := range sv.placed.onAgent[sv.LastFailure.Agent] {
+	for _, i := range sv.placed.OnAgent[sv.LastFailure.Agent] {
 		if !i.Spare && i.Started.IsZero() && i.Version == sv.LastFailure.Version {
 			return i
 		}

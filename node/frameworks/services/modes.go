@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/runner/driver"
-	"muster/offers/lib/timers"
 )
 
 // modes holds the Scheduler's state for global, autoscaled and rebalancing services. Its sets are indexed by service
@@ -19,10 +19,9 @@ type modes struct {
 	autoscaled  map[string]bool
 	rebalancing map[string]bool
 
-	agentTable  agentTable
-	agentPoll   ticker
-	usagePoll   ticker
-	releasePoll ticker
+	agentPoll driver.Ticker
+	pullPoll  driver.Ticker
+	usagePoll driver.Ticker
 }
 
 // serviceModes is the stored state of a service's canary, rebalancing and autoscaling.
@@ -62,44 +61,18 @@ func (s *Scheduler) Degraded() (out []driver.Problem) {
 			out = append(out, driver.Problem{ID: id, Reason: "needs more instances than autoscale.max allows"})
 		}
 	}
-	out = append(out, s.degradedVolumes()...)
+	out = append(out, s.storage.DegradedVolumes()...)
 	slices.SortFunc(out, func(a, b driver.Problem) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
 
-// ticker is a periodic timer that runs only while it is needed.
-type ticker struct {
-	timer *timers.Timer
-	next  time.Time
-}
-
-func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, needed bool, tick func()) {
-	pending := t.timer != nil && t.next.Sub(now) <= interval // false also if the clock was set back
-	if needed && pending {
-		return
-	}
-	q.Stop(t.timer)
-	t.timer = nil
-	if needed {
-		t.next = now.Add(interval)
-		t.timer = q.Schedule(t.next, func() {
-			t.timer = nil
-			tick()
-		})
-	}
-}
-
-// armPolls runs the periodic work of global services, autoscaled services and releases for as long as there are any.
+// armPolls runs the periodic work of global services, autoscaled services and advance pulls while there are any.
 func (s *Scheduler) armPolls(now time.Time) {
-	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.pollAgents)
-	s.standbys.poll.update(&s.timers, now, standbyPollInterval, len(s.standbys.watched) > 0, func() {
-		s.standbys.reconcileAll()
-		s.pullInAdvance()
-	})
-	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.releases.requestVolumes)
-	s.volumeIndex.poll.update(&s.timers, now, volumePollInterval, len(s.volumeIndex.tracked) > 0, s.pollTrackedVolumes)
-	s.quotas.orphans.poll.update(&s.timers, now, orphanPollInterval, s.quotas.orphans.exists, s.quotas.refreshOrphans)
-	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
+	s.agentPoll.Update(&s.timers, now, agents.PollInterval, len(s.globals) > 0, s.pollAgents)
+	s.pullPoll.Update(&s.timers, now, advancePullInterval, s.storage.HasStandbys() || len(s.images.advancePulls) > 0,
+		s.pullInAdvance)
+	s.quotas.orphans.poll.Update(&s.timers, now, orphanPollInterval, s.quotas.orphans.exists, s.quotas.refreshOrphans)
+	s.usagePoll.Update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
 		s.emit(Event{Type: UsageWanted})
 	})
 }
@@ -121,7 +94,6 @@ func (u updater) trackModes() {
 		u.store()
 	}
 	setMember(u.globals, u.id, a != nil && a.IsGlobal() && u.App != nil)
-	setMember(u.standbys.watched, u.id, u.wantsStandby() || len(u.copies.byID) > 0)
 	setMember(u.autoscaled, u.id, autoscaled)
 	setMember(u.rebalancing, u.id, u.Rebalancing)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -73,12 +74,12 @@ func (w *world) setAgents(hosts []string) {
 		host, state, _ := strings.Cut(word, "=")
 		a := &registry.Agent{
 			Info:   &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host},
-			Status: registry.Agent_ADMITTED.Enum(), Deactivated: new(agentState(state) == agentDeactivated),
+			Status: registry.Agent_ADMITTED.Enum(), Deactivated: new(agents.State(state) == agents.Deactivated),
 		}
-		switch agentState(state) {
-		case agentUnreachable:
+		switch agents.State(state) {
+		case agents.Unreachable:
 			a.Status = registry.Agent_UNREACHABLE.Enum()
-		case agentDraining:
+		case agents.Draining:
 			a.DrainInfo = &mesos.DrainInfo{}
 		}
 		w.members = append(w.members, a)
@@ -152,15 +153,27 @@ func TestAutoscalerDoesNotFollowAnOscillatingLoad(t *testing.T) {
 	}
 }
 
+// observePolls reports whether the timers of the next minute read the agents, and whether they request the usage.
+func (w *world) observePolls() (pollsAgents, pollsUsage bool) {
+	w.cluster.Agents = func() []*registry.Agent {
+		pollsAgents = true
+		return w.members
+	}
+	w.now = w.now.Add(time.Minute)
+	w.s.timers.FireDue(w.now)
+	_, _, events := w.s.TakeOutput()
+	return pollsAgents, slices.ContainsFunc(events, func(e Event) bool { return e.Type == UsageWanted })
+}
+
 func TestServicesWithoutModesSetNoPollTimers(t *testing.T) {
 	w := newWorld(t)
 	w.play(`> nodes a
 > run :: {"id":"/a","cmd":"x","mode":"global"} ;; {"id":"/b","cmd":"x","autoscale":{"max":2,"cpu":0.5}}`)
-	if w.s.agentPoll.timer == nil || w.s.usagePoll.timer == nil {
+	if pollsAgents, pollsUsage := w.observePolls(); !pollsAgents || !pollsUsage {
 		t.Error("the services are not polled")
 	}
 	w.play(`> run force :: {"id":"/a","cmd":"x"} ;; {"id":"/b","cmd":"x"}`)
-	if w.s.agentPoll.timer != nil || w.s.usagePoll.timer != nil {
+	if pollsAgents, pollsUsage := w.observePolls(); pollsAgents || pollsUsage {
 		t.Error("polling continues although no service needs it")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -51,23 +51,23 @@ func (w moveWorld) machine(host, resources string) placement.Machine {
 
 func (w moveWorld) beginCopy() moveWorld {
 	targets := []placement.Machine{w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: "/db"}, targets)
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Relocation, Service: "/db"}, targets)
 	w.must(err)
 	w.steps("offer b" + moveResources)
 	return w
 }
 
 func (w moveWorld) beginLastPass() moveWorld {
-	w.beginCopy().report(protection.Copied)
+	w.beginCopy().report(storage.Copied)
 	w.steps("is db#1 KILLED")
 	return w
 }
 
-func (w moveWorld) move() protection.Move { return w.s.Moves()[0] }
+func (w moveWorld) move() storage.Move { return w.s.Storage().Moves()[0] }
 
-func (w moveWorld) report(o protection.MoveOutcome) {
+func (w moveWorld) report(o storage.MoveOutcome) {
 	w.t.Helper()
-	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
+	w.must(w.s.Storage().ReportMove(w.now, storage.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
 }
 
 func (w moveWorld) wantLaunch(host string, want uint64) {
@@ -85,10 +85,10 @@ func TestSwitchRaisesGenerations(t *testing.T) {
 	if got := w.steps("wait 5s", "offer a,b"+moveResources); strings.Contains(got, "launch") {
 		t.Errorf("a task starts during the last pass:\n%s", got)
 	}
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.steps("lead")
 	w.wantLaunch("b", 3)
-	w.must(w.s.ConfirmMove(w.now, w.move().ID))
+	w.must(w.s.Storage().ConfirmMove(w.now, w.move().ID))
 	w.do("offer a" + moveResources)
 	var got uint64
 	_, calls, _ := w.s.TakeOutput()
@@ -106,12 +106,12 @@ func TestSwitchRaisesGenerations(t *testing.T) {
 
 func TestInstanceResumesOnFencedVolumesAndObsoletesTheLastPass(t *testing.T) {
 	w := newMoveWorld(t).beginLastPass()
-	late := protection.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: protection.Finalized}
-	w.report(protection.Interrupted)
+	late := storage.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: storage.Finalized}
+	w.report(storage.Interrupted)
 	w.wantLaunch("a", 3)
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.steps("is db#2 KILLED")
-	if err := w.s.ReportMove(w.now, late); w.move().Phase != protection.Finalizing || !errors.Is(err, ErrObsolete) {
+	if err := w.s.Storage().ReportMove(w.now, late); w.move().Phase != storage.Finalizing || !errors.Is(err, storage.ErrObsolete) {
 		t.Errorf("a pass from before the restart gives the phase %s and the error %v", w.move().Phase, err)
 	}
 }
@@ -124,7 +124,7 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 	} {
 		w := newMoveWorld(t).beginCopy()
 		w.steps(change[0])
-		w.report(protection.Copied)
+		w.report(storage.Copied)
 		if got := w.steps("wait 5s"); strings.Contains(got, "kill") || !strings.Contains(w.move().Waiting, why) {
 			t.Errorf("the move waits for %q, want %q and no kill:\n%s", w.move().Waiting, why, got)
 		}
@@ -137,14 +137,14 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 func TestMoveDoesNotSwitchToATargetThatWasDrainedDuringTheLastPass(t *testing.T) {
 	w := newMoveWorld(t).beginLastPass()
 	w.steps("nodes a b=draining")
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.wantLaunch("a", 3)
 }
 
 func TestOutdatedMoveKeepsItsTarget(t *testing.T) {
 	w := newMoveWorld(t).beginCopy()
-	w.report(protection.Outdated)
-	w.must(w.s.CancelMove(w.now, w.move().ID))
+	w.report(storage.Outdated)
+	w.must(w.s.Storage().CancelMove(w.now, w.move().ID))
 	if got := w.steps("offer b"+moveResources, "volumes"); !strings.Contains(got, "on b: index -1, orphaned") {
 		t.Errorf("got\n%swant the target's volume to be kept", got)
 	}
@@ -154,7 +154,7 @@ func TestRestoreGivesTheReasonOfTheEligibleNode(t *testing.T) {
 	w := newMoveWorld(t)
 	w.steps(`change /db :: {"constraints":[["hostname","IS","a"]]}`)
 	machines := []placement.Machine{w.machine("a", "cpus:4;mem:4096"), w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Restore, Service: "/db"}, machines)
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Restore, Service: "/db"}, machines)
 	if err == nil || !strings.Contains(err.Error(), "a: disk") {
 		t.Errorf("got the error %v, want the lack of disk on a", err)
 	}

@@ -6,17 +6,18 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/offers/resource"
 )
 
 // moveAway starts a move to any of the hosts, and returns the worker's view of it.
-func (w moveWorld) moveAway(hosts ...string) protection.Move {
+func (w moveWorld) moveAway(hosts ...string) storage.Move {
 	w.t.Helper()
-	m, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: "/db"}, w.machines(hosts...))
+	m, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Relocation, Service: "/db"}, w.machines(hosts...))
 	w.must(err)
 	w.steps("offer " + m.Host + moveResources)
-	m, err = w.s.MoveByID(m.ID)
+	m, err = w.s.Storage().MoveByID(m.ID)
 	w.must(err)
 	return m
 }
@@ -41,34 +42,34 @@ func TestMoveSwitchesToTheStandbyCopyAndSeedsTheNextFromTheOldVolume(t *testing.
 			t.Fatalf("got the move %+v, want it to reserve CPUs with the standby copy", m)
 		}
 		w.wantPasses(0)
-		w.wantRefusal(w.s.WipeVolumes(w.now, standby, nil), "in progress")
+		w.wantRefusal(w.s.Storage().WipeVolumes(w.now, standby, nil), "in progress")
 		if w.steps("lead", "wait 4s", "offer b"+moveResources); w.reservedCPUs("b") == 0 {
 			t.Error("the reservation was trimmed during the move")
 		}
-		w.report(protection.Copied)
+		w.report(storage.Copied)
 		w.steps("is db#1 KILLED")
-		w.report(protection.Finalized)
+		w.report(storage.Finalized)
 		w.wantStart("b", true)
 		w.steps("is db#2 RUNNING")
 		if w.wantCopies("in use on b", "retained on a"); commit {
-			w.must(w.s.ConfirmMove(w.now, m.ID))
+			w.must(w.s.Storage().ConfirmMove(w.now, m.ID))
 		}
 		w.placeCopy("c,a")
-		p, err := w.s.PassOf(w.s.Passes()[0].Copy.Instance)
+		p, err := w.s.Storage().PassOf(w.s.Storage().Passes()[0].Copy.Instance)
 		if w.must(err); p.Copy.Instance == old {
 			t.Error("the retained volume gets passes")
 		}
 		if wantSeed(t, p.Seeds, old); !commit {
-			w.must(w.s.RevertMove(w.now, m.ID, w.machines("a", "b")))
+			w.must(w.s.Storage().RevertMove(w.now, m.ID, w.machines("a", "b")))
 		}
 	}
 }
 
 func TestUnfinishedMoveReturnsTheStandbyCopy(t *testing.T) {
 	for name, stop := range map[string]func(moveWorld){
-		"canceled": func(w moveWorld) { w.must(w.s.CancelMove(w.now, w.move().ID)) },
-		"failed":   func(w moveWorld) { w.report(protection.FailedPermanently) },
-		"outdated": func(w moveWorld) { w.report(protection.Outdated) },
+		"canceled": func(w moveWorld) { w.must(w.s.Storage().CancelMove(w.now, w.move().ID)) },
+		"failed":   func(w moveWorld) { w.report(storage.FailedPermanently) },
+		"outdated": func(w moveWorld) { w.report(storage.Outdated) },
 	} {
 		w := newStandbyWorld(t)
 		w.moveAway("b")
@@ -86,13 +87,13 @@ func TestFailingBackOnlyReadsTheRetainedVolume(t *testing.T) {
 	w := newStandbyWorld(t)
 	stranded := w.copyOn("a")
 	w.must(w.recoverFromLossOf("a", "b"))
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.wantStart("b", true)
 	w.steps("is db#1 KILLED", "is db#2 RUNNING")
 	wantSeed(t, w.moveAway("a").Copier.Seeds, stranded)
-	w.reportLast(protection.Copied)
+	w.reportLast(storage.Copied)
 	w.steps("is db#2 KILLED")
-	w.reportLast(protection.Finalized)
+	w.reportLast(storage.Finalized)
 	w.wantStart("a", true)
 	w.wantCopies("in use on a", "retained on a", "retained on b")
 }
@@ -100,7 +101,7 @@ func TestFailingBackOnlyReadsTheRetainedVolume(t *testing.T) {
 func TestMoveContinuesFromTheCopyOfACanceledOne(t *testing.T) {
 	w := newMoveWorld(t)
 	first := w.moveAway("b")
-	w.must(w.s.CancelMove(w.now, first.ID))
+	w.must(w.s.Storage().CancelMove(w.now, first.ID))
 	wantSeed(t, w.moveAway("b").Copier.Seeds, first.Secondary.ID())
 }
 
@@ -115,22 +116,22 @@ func TestStandbyCopyGrowsInPlaceIfItCan(t *testing.T) {
 	w.placeCopy("b,c")
 	w.placeCopy("b,c")
 	w.wantCopies("in use on a", "standby on b")
-	if p, err := w.s.PassOf(id); err != nil || p.Copy.Volumes[0].Size != 200 {
+	if p, err := w.s.Storage().PassOf(id); err != nil || p.Copy.Volumes[0].Size != 200 {
 		t.Errorf("got the pass %+v (%v), want 200 MiB", p, err)
 	}
 
 	w = grow()
 	w.steps("wait 4s", "offer b"+strings.Replace(moveResources, "disk:1000", "disk:50", 1))
 	w.placeCopy("c")
-	if !slices.ContainsFunc(w.s.Passes(), func(p protection.Pass) bool { return p.Copy.Host == "c" }) {
-		t.Errorf("got the passes %+v, want a replacement for the copy that cannot grow", w.s.Passes())
+	if !slices.ContainsFunc(w.s.Storage().Passes(), func(p protection.Pass) bool { return p.Copy.Host == "c" }) {
+		t.Errorf("got the passes %+v, want a replacement for the copy that cannot grow", w.s.Storage().Passes())
 	}
 }
 
 func TestTargetOfAMoveGetsNoStandbyCopy(t *testing.T) {
 	w := newStandbyWorld(t)
 	w.moveAway("c")
-	w.must(w.s.WipeVolumes(w.now, w.copyOn("b"), nil))
+	w.must(w.s.Storage().WipeVolumes(w.now, w.copyOn("b"), nil))
 	w.placeCopy("c")
 	w.wantCopies("in use on a", "incoming on c", "wiping on b")
 }

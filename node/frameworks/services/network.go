@@ -42,7 +42,7 @@ func (sv *Service) recordTenant() {
 		sv.wasTenant = true
 		sv.store()
 	}
-	if team := tenants.TeamOf(sv.id); sv.App != nil && sv.volume == nil && len(team) > len(sv.team) {
+	if team := tenants.TeamOf(sv.id); sv.App != nil && len(team) > len(sv.team) {
 		sv.team = team
 		sv.store()
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 	"muster/offers/mesos"
 )
 
@@ -32,7 +32,8 @@ func (s *Scheduler) NodeFaults(now time.Time, id string) (out []NodeFault) {
 			continue
 		}
 		f := NodeFault{
-			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && sv.responds(i.Agent), Cause: obstacles[i.Agent],
+			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && sv.agentTable.Responds(i.Agent),
+			Cause:   obstacles[i.Agent],
 			Failure: sv.lastFailureOf(i), Backoff: i.Backoff, Unplaced: obstacles[i.Agent] != "", WasBroken: sv.wasBroken(i.Agent),
 		}
 		delete(obstacles, i.Agent)
@@ -50,7 +51,7 @@ func (s *Scheduler) NodeFaults(now time.Time, id string) (out []NodeFault) {
 		}
 	}
 	for agent, cause := range obstacles {
-		if m, known := s.agentTable.byID[agent]; known {
+		if m, known := s.agentTable.ByID[agent]; known {
 			out = append(out, NodeFault{Agent: agent, Host: m.Host, Cause: cause, Unplaced: cause != ""})
 		}
 	}
@@ -90,7 +91,8 @@ func (sv *Service) recordNodeFailure() {
 		return
 	}
 	if len(sv.nodeFailures) > 2*len(sv.Instances) {
-		maps.DeleteFunc(sv.nodeFailures, func(agent string, _ *Failure) bool { return len(sv.placed.onAgent[agent]) == 0 })
+		maps.DeleteFunc(sv.nodeFailures,
+			func(agent string, _ *Failure) bool { return len(sv.placed.OnAgent[agent]) == 0 })
 	}
 	setKey(&sv.nodeFailures, sv.LastFailure.Agent, sv.LastFailure)
 }

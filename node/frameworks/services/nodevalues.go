@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 )
 
 // labelRetryInterval is how often nodes that lack a value are checked again. A new label does not change an agent's
@@ -50,7 +50,7 @@ func (u updater) compareNodeValues(slots []*slot) []*slot {
 		i := sl.instance()
 		switch a, err := u.forNode(u.definitionFor(sl.index), sl.agent, i); {
 		case err != nil:
-			u.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", u.agentTable.byID[sl.agent].Host, err)
+			u.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", u.agentTable.ByID[sl.agent].Host, err)
 			return true
 		case i == nil || a.NodeValues() == nil || !u.upToDate(i):
 		case i.NodeValues == nil: // the instance was adopted after a recovery

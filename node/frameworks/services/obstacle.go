@@ -42,7 +42,7 @@ func (s *Scheduler) PlannedObstacle(a *definition.App) *placement.Obstacle {
 		return nil
 	}
 
-	if found := s.homesOf(a.ID).SpreadObstacle(a, instancesAtOnce(a)); found != nil {
+	if found := s.storage.Homes(a.ID).SpreadObstacle(a, instancesAtOnce(a)); found != nil {
 		return found
 	}
 
@@ -114,7 +114,7 @@ func (sv *Service) unfitNodes(now time.Time) map[string]string {
 		return nil
 	}
 	faults := map[string]string{}
-	for _, m := range sv.recentMachines() {
+	for _, m := range sv.agentTable.RecentMachines(sv.lastSettled) {
 		if agent := m.Node().Agent; sv.global.waiting[agent] != nil {
 			faults[agent] = cmp.Or(m.Fault(sv.Active), m.PermanentRefusal(sv.Active).Text)
 		}

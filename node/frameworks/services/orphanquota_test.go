@@ -15,13 +15,13 @@ func TestQuotaCountsOrphanedReservations(t *testing.T) {
 	w.changeLeader()
 	w.quota["disk"] = 100
 	w.expect(1, 1, create)
-	v := w.s.Volumes(nil)[0]
+	v := w.s.Storage().Volumes(nil)[0]
 	change := placement.VolumeChange{Group: "/shop", Owner: "/shop/db", Reserves: true}
 	if w.s.CheckVolumeRequest(change, nil, machines) == nil {
 		t.Error("a deployer may change the volumes of a service in the host network")
 	}
 	moveWorld{w.world}.steps(w.all("/shop/db", "RUNNING"), "stop /shop/db force", w.all("/shop/db", "KILLED"))
-	w.s.CancelWipe(w.now, v.Instance)
+	w.s.Storage().CancelWipe(w.now, v.Instance)
 	w.take()
 	machines = w.reservations()
 	for _, limit := range []float64{99, 100} {

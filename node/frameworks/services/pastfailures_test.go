@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
@@ -17,9 +17,9 @@ func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
 		"group volume /a is unavailable: it is missing": func(w moveWorld) { w.steps(offer, "is db#3 RUNNING") },
 		"the group volume is corrupt":                   func(w moveWorld) { w.steps("scale /db 0", "scale /db 1") },
 		"the persistent volume is corrupt": func(w moveWorld) {
-			w.beginCopy().report(protection.Copied)
+			w.beginCopy().report(storage.Copied)
 			w.steps("wait 1s")
-			w.report(protection.Finalized)
+			w.report(storage.Finalized)
 			if _, s, _ := w.s.Service(w.now, "/db"); s.LastFailure != nil {
 				t.Error("the failure on the previous volumes still counts toward a crash loop")
 			}

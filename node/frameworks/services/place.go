@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/storage"
+	"muster/offers/extension/generation"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 )
@@ -39,16 +41,16 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b.ExplainOversubscription(s.policy)
 	b.AvoidNodePorts(s.policy)
 	s.evictGoneAgents()
-	s.resetLiveness()
+	s.agentTable.ResetLiveness()
 	for _, o := range b.Offers() {
 		s.agents[o.Node.Agent] = o.Node
 	}
-	s.mover.placeSecondaries(now, b)
+	s.storage.PlaceMoves(now, b)
 	waiting := slices.SortedFunc(maps.Values(s.starting), func(a, b *Service) int {
 		// Global services come first, because they cannot use any other node.
-		// Services with moves may need the resources that placeSecondaries has just unreserved.
+		// Services with moves may need the resources that PlaceMoves has just unreserved.
 		return cmp.Or(
-			compareBool(a.global == nil, b.global == nil), cmp.Compare(len(b.moves), len(a.moves)),
+			compareBool(a.global == nil, b.global == nil), cmp.Compare(b.volume.MoveCount(), a.volume.MoveCount()),
 			compareWaiting(a, b),
 		)
 	})
@@ -59,8 +61,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 		}
 	}
 	s.placeMoves(now, b)
-	s.standbys.place(now, b)
-	s.releases.releaseReservations(now, b)
+	s.storage.PlaceCopies(now, b)
 	s.driver.Call(b.Calls()...)
 }
 
@@ -121,7 +122,7 @@ func (p placer) place(maxRefusals int) error {
 
 // fillSlots starts a task in each slot until no offer is suitable. It lists the slots only if necessary.
 func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
-	if p.hasCopiesOnSeveralNodes() {
+	if p.volume.HasCopiesOnSeveralNodes() {
 		rest, err := p.placeOnOwnCopies(r, slots())
 		if len(rest) == 0 {
 			return err
@@ -173,9 +174,8 @@ func (p placer) offerOn(agent string, r *placement.Request) *placement.Offer {
 
 // launchOn starts a task of the requested definition in a slot, on an offer that is suitable for it.
 func (p placer) launchOn(r *placement.Request, o *placement.Offer, sl *slot) error {
-	if p.recoverer.refuseForRecovery(p.now, p.Service, sl.index, o.Node.Agent, o.Node.Host) ||
-		p.refuseForVolumes(r.App, false, o.Node) ||
-		p.backups.refuseForSearch(p.now, p.Service, o.Node) || p.refuseForQuota(r.App, sl.index, o.Node) {
+	if p.refuseForHold(sl.index, o.Node.Agent, o.Node.Host) || p.refuseForVolumes(r.App, false, o.Node) ||
+		p.refuseForQuota(r.App, sl.index, o.Node) {
 		return nil
 	}
 	launch := p.nextLaunch(r.App, sl.index, sl.dormant)
@@ -224,7 +224,7 @@ func (p placer) request(a *definition.App, maxRefusals int, forCutOff bool) *pla
 // addResident adds an instance with persistent volumes to a request.
 func (sv *Service) addResident(r *placement.Request, i *Instance) {
 	if i.Spare && i.Dormant {
-		r.AddSpare(i.Agent, sv.constraintValues(i), CopyID(i.ID()))
+		r.AddSpare(i.Agent, sv.constraintValues(i), storage.CopyID(i.ID()))
 	} else {
 		r.Add(i.Agent, sv.constraintValues(i))
 	}
@@ -243,13 +243,13 @@ func (sv *Service) constraintValues(i *Instance) map[string]string {
 // relaunch starts a new task for an instance that has no task, provided that an offer contains the instance's volumes.
 // Otherwise it records why the task cannot start.
 func (p placer) relaunch(i *Instance) error {
-	if p.recoverer.refuseForRecovery(p.now, p.Service, i.Index, i.Agent, i.Host) || p.awaitsRestore(i) {
+	if p.refuseForHold(i.Index, i.Agent, i.Host) || p.awaitsRestore(i) {
 		return nil
 	}
 	o := p.batch.OfferWithReservation(i.ID(), i.Agent)
 	if o == nil {
-		if i.NeverCreated(p.now, p.batch) {
-			p.backups.abandon(p.Service, i) // if the volumes exist after all, they are listed as orphaned
+		if p.volume.IsAbsent(p.now, i, p.batch) {
+			p.abandon(i) // if the volumes exist after all, they are listed as orphaned
 		}
 		return nil
 	}
@@ -268,10 +268,11 @@ func (p placer) relaunch(i *Instance) error {
 	switch {
 	case err != nil:
 		return err
-	case refusal.Reason == placement.NoReservation && i.NeverCreated(p.now, p.batch):
-		p.releases.wipe(p.Service, i) // the resources were reserved, but CREATE failed
+	case refusal.Reason == placement.NoReservation && p.volume.IsAbsent(p.now, i, p.batch):
+		p.volume.ObserveNeverCreated(i) // the resources were reserved, but CREATE failed
 	case refusal.Reason != "":
-		refusal.Resizing = refusal.Resizing || refusal.Reason == placement.InsufficientDisk && p.takeOverDisk(i, o)
+		refusal.Resizing = refusal.Resizing || refusal.Reason == placement.InsufficientDisk &&
+			p.volume.TakeOverDisk(i, p.definitionFor(i.Index), o)
 		p.refuseVolume(p.now, i, refusal)
 		if refusal.Resizing {
 			i.Cost = i.Cost.Max(placement.QuotaCost(a))
@@ -280,7 +281,6 @@ func (p placer) relaunch(i *Instance) error {
 		}
 	default:
 		delete(p.refusals, i.Agent)
-		p.recoverer.markLaunched(i)
 		p.addInstance(a, i.Index, i, o, launch)
 	}
 	return nil
@@ -300,7 +300,7 @@ func (p placer) nextLaunch(a *definition.App, index int, previous *Instance) *pl
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
 	if a.IsResident() {
-		addGenerationLabel(launch.Labels, previous)
+		launch.Labels[generation.Label] = strconv.FormatUint(p.volume.NextGeneration(previous, index), 10)
 	}
 	addOfflineLabels(launch.Labels, a)
 	if pins := p.pinsOf(a).Encode(); pins != "" {
@@ -315,7 +315,7 @@ func (p placer) addInstance(
 	a *definition.App, index int, previous *Instance, o *placement.Offer, launch *placement.Instance,
 ) {
 	p.recoverer.acceptImages(p.Service, index)
-	if previous != nil {
+	if previous != nil && !previous.Resident() { // the catalog replaces one that has volumes
 		p.deleteInstance(previous)
 	}
 	staging := mesos.TaskState_TASK_STAGING.String()
@@ -324,26 +324,27 @@ func (p placer) addInstance(
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
 		At: o.Node.ConstraintValues(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: p.now,
 	}
-	i.Shrink, i.Generation, i.Cost = launch.Shrink, previous.ResumedGeneration(), placement.QuotaCost(a)
+	i.Shrink = launch.Shrink
+	i.Cost = placement.QuotaCost(a)
 	i.NodeValues = a.NodeValues()
 	i.Unproven = p.needsProof(i)
 	i.Layer = launch.Labels[tasklabel.WritableLayer]
 	if i.Layer != "" {
 		p.storeLayer(a, i)
 	}
-	i.Provisional = i.Resident() && (previous == nil || !previous.Resident())
-	if i.Resident() {
-		p.recordEmptyStart(i)
-	}
-	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {
 		i.Backoff, i.FailedRuns = previous.Backoff, previous.FailedRuns
 	}
 	for n, task := range launch.Members {
 		i.Members = append(i.Members, Member{Name: a.Pod.Containers[n].Name, Task: task, State: staging})
 	}
-	p.index(i)
-	p.storeInstance(i)
+	if i.Resident() {
+		p.volume.RecordLaunch(i)
+		p.recordEmptyStart(i)
+	} else {
+		p.index(i)
+		p.storeInstance(i)
+	}
 	p.changed[p.id] = true
 }
 
@@ -353,4 +354,13 @@ func (sv *Service) refuse(now time.Time, agent, host, why string) bool {
 		sv.refusals[agent] = placement.Refusal{Agent: agent, Host: host, Time: now, Reason: placement.NoReservation, Text: why}
 	}
 	return why != ""
+}
+
+// refuseForHold reports whether an index must not start yet, and records why. A lost copy is no reason, because its
+// node may be offering it again; see awaitsRestore.
+func (p placer) refuseForHold(index int, agent, host string) bool {
+	if hold := p.volume.MayMount(index); hold.Cause != storage.NoHold && hold.Cause != storage.CopyLost {
+		return p.refuse(p.now, agent, host, hold.Reason)
+	}
+	return p.recoverer.refuseForRecovery(p.now, p.Service, index, agent, host)
 }

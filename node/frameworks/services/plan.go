@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 )
 
 // Change holds new definitions for some services. A nil value deletes the service.
@@ -152,8 +152,8 @@ func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 		var err error
 		if c[id] != nil {
 			c[id], err = s.namespace.withGroupRole(s.withoutComposePin(c[id]))
-		} else if s.App(id) == nil || isGroupVolume(id) {
-			err = fmt.Errorf("app '%s' %w", id, ErrUnknown)
+		} else if s.App(id) == nil {
+			err = fmt.Errorf("app '%s' %w", id, definition.ErrUnknown)
 		}
 		if err != nil {
 			return nil, err

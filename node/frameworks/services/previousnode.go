@@ -3,6 +3,7 @@ package services
 import (
 	"slices"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
@@ -48,14 +49,15 @@ func (p placer) previousAgent(a *definition.App, sl *slot) string {
 // placeOnPreviousNodes starts tasks on the nodes of their predecessors. It returns the slots that may use any node.
 // A slot waits for one round of offers at most, and only for a node that is available.
 func (p placer) placeOnPreviousNodes(r *placement.Request, slots []*slot) (rest []*slot, err error) {
-	p.refreshAgents()
+	p.agentTable.Refresh()
 	matches := placement.Matcher(r.App)
 	for _, sl := range slots {
 		agent := p.previousAgent(r.App, sl)
-		m, known := p.agentTable.byID[agent]
+		m, known := p.agentTable.ByID[agent]
 		_, hasFailed := p.failures[agent]
-		if !known || hasFailed || m.state != agentActive || !matches(m.Node) ||
-			p.driver.Evacuation(agent) != driver.NoEvacuation || p.homesOf(p.id).HasLeft(p.groupMounts(), agent) {
+		if !known || hasFailed || m.State != agents.Active || !matches(m.Node) ||
+			p.driver.Evacuation(agent) != driver.NoEvacuation ||
+			p.storage.Homes(p.id).HasLeft(p.volume.GroupMounts(), agent) {
 			rest = append(rest, sl)
 		} else if o := p.offerOn(agent, r); o != nil {
 			if err := p.launchOn(r, o, sl); err != nil {

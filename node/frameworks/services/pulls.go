@@ -55,7 +55,7 @@ func (im *images) hasImages(sv *Service, agent, host string) bool {
 		return false
 	}
 	tasks := sv.pinnedImageTasks(sv.target())
-	if len(tasks) == 0 || im.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
+	if len(tasks) == 0 || im.agentTable.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
 		return true
 	}
 	if sv.leavesForArchitecture(agent) {
@@ -69,9 +69,12 @@ func (im *images) hasImages(sv *Service, agent, host string) bool {
 
 // WantsPull reports whether a pull is still needed.
 func (s *Scheduler) WantsPull(pull *Pull) bool {
+	if s.advancePullOf(pull) != nil {
+		return true
+	}
 	sv := s.services[pull.Service]
-	if sv == nil || s.advancePullOf(pull) != nil {
-		return sv != nil
+	if sv == nil {
+		return false
 	}
 	p := sv.pulls[pull.Agent]
 	if p == nil || p.running != pull {
@@ -133,7 +136,7 @@ func (sv *Service) pullFailures() (most int) {
 }
 
 func (sv *Service) awaits(p *pullState) bool {
-	return sv.needs(p) && !p.retryDue && sv.responds(p.agent) && (p.running != nil || p.failure != "")
+	return sv.needs(p) && !p.retryDue && sv.agentTable.Responds(p.agent) && (p.running != nil || p.failure != "")
 }
 
 // describePulls explains which pulls a service is waiting for. It returns "" if there are none.

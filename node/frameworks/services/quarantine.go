@@ -2,8 +2,8 @@ package services
 
 import (
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
 	"muster/node/frameworks/runner/driver"
 )
@@ -81,8 +81,10 @@ func (s *Scheduler) neededLater(d *Deployment, sv *Service) bool {
 
 // Problems returns the quarantined services and the stored entries that cannot be read, sorted by ID.
 func (s *Scheduler) Problems() (out []driver.Problem) {
-	for _, id := range slices.Sorted(maps.Keys(s.problems)) {
-		out = append(out, driver.Problem{ID: id, Reason: s.problems[id]})
+	out = s.storage.Problems()
+	for id, reason := range s.problems {
+		out = append(out, driver.Problem{ID: id, Reason: reason})
 	}
+	slices.SortFunc(out, func(a, b driver.Problem) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }

@@ -9,14 +9,14 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/storage"
 	"muster/offers/tenant"
 )
 
 // quotas charges instances and orphaned volumes to their groups.
 type quotas struct {
 	*state
-	orphans     orphanUsage
-	listVolumes func([]placement.Machine) []VolumeSet
+	orphans orphanUsage
 }
 
 // indexUsage is what the instances with one index count towards their group's quota. An instance that has stopped, is
@@ -88,36 +88,24 @@ func (q *quotas) recordUsage(sv *Service) {
 }
 
 // countUsage updates sv.usage and returns the service's total.
-func (sv *Service) countUsage() (retained tenant.Amounts) {
+func (sv *Service) countUsage() tenant.Amounts {
 	u := &sv.usage
 	if Parent(sv.id) == "/" {
-		return retained
+		return tenant.Amounts{}
 	}
 	for index := range u.stale {
 		u.set(index, sv.usageAt(index))
 	}
 	u.stale = nil
-	for _, m := range sv.moves {
-		if m.Secondary != nil && !m.Active() {
-			retained = retained.Add(sv.costOfCopy(m.Secondary))
-		}
-	}
-	return retained.Add(u.sum).Add(sv.standbyCost())
-}
-
-// costOfCopy returns nothing for a copy whose node has left the cluster, so that it does not block its replacement.
-func (s *state) costOfCopy(i *Instance) tenant.Amounts {
-	agent := s.currentAgent(i)
-	if _, known := s.agentTable.byID[agent]; !known && len(s.agentTable.byID) > 0 {
-		return tenant.Amounts{}
-	}
-	return i.VolumeCost()
+	return u.sum.Add(sv.volume.UnusedCost())
 }
 
 func (sv *Service) usageAt(index int) (u indexUsage) {
-	instances := sv.placed.atIndex[index]
-	if m := sv.activeMove(index); m != nil && m.Secondary != nil {
-		instances = append(slices.Clip(instances), m.Secondary)
+	instances := sv.placed.AtIndex[index]
+	for _, i := range sv.volume.IncomingInstances() {
+		if i.Index == index {
+			instances = append(slices.Clip(instances), i)
+		}
 	}
 	for _, i := range instances {
 		if i.Cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
@@ -131,47 +119,10 @@ func (sv *Service) usageAt(index int) (u indexUsage) {
 			u.running = u.running.Add(cost)
 		}
 	}
-	for _, l := range sv.placedLayers.atIndex[index] {
+	for _, l := range sv.placedLayers.AtIndex[index] {
 		u.inheritable = u.inheritable.Max(tenant.NewAmounts(0, 0, l.Disk, 0))
 	}
 	return u
-}
-
-// checkRetainedQuota returns an error if the quota has no space for another retained copy of an instance's volumes. The
-// first copy is always allowed, so that a group at its quota can restore a backup.
-func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
-	if err := sv.checkRetainedCount(index); err != nil {
-		return invalid("/service", "%v", err)
-	}
-	for _, m := range sv.moves {
-		if m.Index != index || m.Secondary == nil {
-			continue
-		}
-		if err := q.policy.Ledger.Check(q.policy.QuotasOf(sv.id), m.Secondary.VolumeCost()); err != nil {
-			return invalid("/service", "%v: delete a retained copy that `muster volume show %s` lists", err, sv.id)
-		}
-	}
-	return nil
-}
-
-// maxRetainedGroupCopies stands in for a disk quota, which cannot count the copies of a volume that has no size. A
-// restore retains two: the live copy and its standby copy.
-const maxRetainedGroupCopies = 3
-
-// checkRetainedCount returns an error if a group's disk quota allows no further copy of a tracked volume.
-func (sv *Service) checkRetainedCount(index int) error {
-	group, limited := sv.policy.QuotasOf(sv.id).Limiting("disk")
-	if !limited || sv.volume == nil {
-		return nil
-	}
-	retained := slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool {
-		return v.State != Retained || v.CopyOf != index
-	})
-	if len(retained) < maxRetainedGroupCopies {
-		return nil
-	}
-	return fmt.Errorf("group %s has a disk quota, so the volume gets no further copy while it has %d retained ones: "+
-		"delete one that `muster volume show %s` lists", group.ID, len(retained), sv.id)
 }
 
 // chargeQuota pays for another instance with the given index. If it does not start, recordUsage refunds the charge.
@@ -232,14 +183,14 @@ const (
 type orphanUsage struct {
 	exists  bool
 	counted time.Time
-	poll    ticker
+	poll    driver.Ticker
 }
 
 // countOrphans enters the orphaned reservations on the machines in the ledger.
 func (q *quotas) countOrphans(machines []placement.Machine) {
 	usage := map[tenant.Account]tenant.Amounts{}
-	for _, v := range q.listVolumes(machines) {
-		if q.policy.HasQuota(v.Service) && v.State == Orphaned {
+	for _, v := range q.storage.Volumes(machines) {
+		if q.policy.HasQuota(v.Service) && v.State == storage.Orphaned {
 			account := tenant.Account{Scheduler: orphanAccounts, Path: v.Service}
 			usage[account] = usage[account].Add(v.Cost)
 		}
@@ -251,7 +202,7 @@ func (q *quotas) countOrphans(machines []placement.Machine) {
 // refreshOrphans counts the orphans again, unless the count is recent and has found none.
 func (q *quotas) refreshOrphans() {
 	if age := q.lastSettled.Sub(q.orphans.counted).Abs(); age >= orphanMaxAge || q.orphans.exists && age > 0 {
-		q.countOrphans(q.machines())
+		q.countOrphans(q.policy.Unoffered())
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/tenant"
 )
 
@@ -121,15 +121,15 @@ func TestQuotaLimitsRetainedVolumes(t *testing.T) {
 		`"container":{"volumes":[{"containerPath":"v","persistent":{"size":100}}]}}`)
 	moves.steps(w.all("/shop/db", "RUNNING"))
 	moveTo := func(host string, limited bool) error {
-		request := MoveRequest{Kind: protection.Relocation, Service: "/shop/db", WithinQuota: limited}
-		_, err := w.s.StartMove(w.now, request, []placement.Machine{moves.machine(host, moveResources)})
+		request := storage.MoveRequest{Kind: storage.Relocation, Service: "/shop/db", WithinQuota: limited}
+		_, err := w.s.Storage().StartMove(w.now, request, []placement.Machine{moves.machine(host, moveResources)})
 		return err
 	}
 	moves.must(moveTo("b", true))
 	moves.steps("offer b" + moveResources)
-	moves.report(protection.Copied)
+	moves.report(storage.Copied)
 	moves.steps(w.all("/shop/db", "KILLED"))
-	moves.report(protection.Finalized)
+	moves.report(storage.Finalized)
 	w.expect(2, 1, "wait 5s", "offer b"+moveResources)
 	if err := moveTo("a", true); !strings.Contains(fmt.Sprint(err), "disk: 200 of 100 in use") {
 		t.Errorf("second move: got %v, want the quota to reject it", err)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
 	"muster/offers/extension/pool"
 	"muster/offers/extension/tasklabel"
 )
@@ -22,8 +22,8 @@ func (s *state) App(id string) *definition.App {
 	return nil
 }
 
-// isService reports whether this is a service that has not been deleted, and not a group volume.
-func (sv *Service) isService() bool { return sv.App != nil && sv.volume == nil }
+// isService reports whether this is a service that has not been deleted.
+func (sv *Service) isService() bool { return sv.App != nil }
 
 // Versions returns a service's stored definitions, newest first.
 func (s *Scheduler) Versions(id string) []*definition.App {
@@ -89,7 +89,7 @@ type Status struct {
 
 // Services returns the services whose IDs match the filter, sorted by ID.
 func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status {
-	s.resetLiveness()
+	s.agentTable.ResetLiveness()
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		if sv := s.services[id]; sv.isService() && keep(id) {
@@ -105,7 +105,7 @@ func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 	if sv == nil || !sv.isService() {
 		return Status{}, Summary{}, false
 	}
-	s.resetLiveness()
+	s.agentTable.ResetLiveness()
 	return sv.status(now), sv.summary(now), true
 }
 
@@ -225,7 +225,7 @@ func (s Summary) CurrentFailure() *Failure {
 // changes.
 func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	return func(yield func(Summary) bool) {
-		s.resetLiveness()
+		s.agentTable.ResetLiveness()
 		for _, id := range slices.Sorted(maps.Keys(s.services)) {
 			if sv := s.services[id]; sv.isService() && !yield(sv.summary(now)) {
 				return
@@ -264,13 +264,14 @@ func (sv *Service) summary(now time.Time) Summary {
 		if i.Backoff.Until.After(out.Retry) {
 			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay
 		}
-		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i) && sv.responds(i.Agent)
+		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i) &&
+			sv.agentTable.Responds(i.Agent)
 		if i.Phase() == instance.Dormant || sv.isReplacedOriginal(i) {
 			continue
 		}
 		if sv.vanished(i) {
 			out.Vanished++
-		} else if !sv.responds(i.Agent) && !sv.isTemporary(i.Agent) {
+		} else if !sv.agentTable.Responds(i.Agent) && !sv.agentTable.IsTemporary(i.Agent) {
 			out.Unresponsive++
 			out.UnresponsiveHost = min(cmp.Or(out.UnresponsiveHost, i.Host), i.Host)
 		}
@@ -298,7 +299,7 @@ func (sv *Service) summary(now time.Time) Summary {
 // groupVolumeRestored reports whether a failure was for a missing group volume, which a later task has mounted.
 func (sv *Service) groupVolumeRestored(f *Failure) bool {
 	if f.GroupVolume != "" {
-		for _, i := range sv.placed.onAgent[f.Agent] {
+		for _, i := range sv.placed.OnAgent[f.Agent] {
 			if i.Running() && !i.Staged.Before(f.Time) {
 				return true
 			}
@@ -317,9 +318,6 @@ func (st *Status) AddRefusals(machines []placement.Machine) {
 func (s *Scheduler) Definitions(running bool) []*definition.App {
 	all := map[*definition.App]bool{}
 	for _, sv := range s.services {
-		if sv.volume != nil {
-			continue
-		}
 		all[sv.App] = true
 		if running {
 			all[sv.Active], all[sv.rollbackTarget()] = true, true

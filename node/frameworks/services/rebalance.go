@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 )
@@ -40,16 +42,16 @@ func (s *Scheduler) Rebalance(now time.Time, id string) error {
 	sv := s.services[id]
 	switch {
 	case sv == nil || sv.App == nil:
-		return fmt.Errorf("app '%s' %w", id, ErrUnknown)
+		return fmt.Errorf("app '%s' %w", id, definition.ErrUnknown)
 	case sv.App.IsGlobal():
-		return &StateError{id + " is global, so it already has one instance on every matching node"}
+		return &definition.StateError{Message: id + " is global, so it already has one instance on every matching node"}
 	case sv.App.IsResident():
-		return &StateError{id + " has persistent volumes, and rebalancing never moves them: " +
+		return &definition.StateError{Message: id + " has persistent volumes, and rebalancing never moves them: " +
 			"see `muster service move --help`"}
 	case sv.problem != "":
-		return &StateError{id + " is quarantined: " + sv.problem}
+		return &definition.StateError{Message: id + " is quarantined: " + sv.problem}
 	case sv.deployment != nil:
-		return &StateError{id + " is being deployed: rebalance it when the deployment has finished"}
+		return &definition.StateError{Message: id + " is being deployed: rebalance it when the deployment has finished"}
 	}
 	sv.Rebalancing, sv.rebalancer = true, rebalancer{}
 	sv.store()
@@ -101,10 +103,10 @@ func (u updater) balanced(c *census) bool {
 	for _, n := range counts {
 		most = max(most, n)
 	}
-	u.refreshAgents()
+	u.agentTable.Refresh()
 	matches := u.launchMatcher(u.Active)
-	return !slices.ContainsFunc(u.agentTable.list(), func(m member) bool {
-		return m.state == agentActive && counts[m.Agent]+2 <= most && matches(m.Node)
+	return !slices.ContainsFunc(u.agentTable.List(), func(m agents.Member) bool {
+		return m.State == agents.Active && counts[m.Agent]+2 <= most && matches(m.Node)
 	})
 }
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/lib/timers"
 	"muster/offers/registry"
 )
@@ -71,6 +71,7 @@ func Recover(now time.Time, state *registry.State, held []recovery.HeldOperation
 		s.recoverer.endRecovery()
 	}
 	s.recoverer.current = r
+	s.storage.SetRecovery(r)
 	for _, h := range held {
 		r.Hold(h)
 	}
@@ -89,12 +90,8 @@ func Recover(now time.Time, state *registry.State, held []recovery.HeldOperation
 			i.Staged = now
 			s.storeInstance(i)
 		}
-		if i.Resident() && i.Agent != instance.UnknownAgent && !isGroupVolume(i.Service) {
-			peer := state.Agent(i.Agent).GetPeerId()
-			s.recoverer.storeSighting(&recovery.Sighting{Instance: i, Peer: peer, Verdict: recovery.Unreported})
-		}
 	}
-	s.standbys.markUntrimmed()
+	s.storage.MarkRestored(func(agent string) string { return state.Agent(agent).GetPeerId() })
 	s.write(recoveryKey, r)
 	writes, _, _ := s.TakeOutput()
 	return writes, nil
@@ -130,11 +127,12 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 	if r == nil {
 		return
 	}
+	s.storage.Begin(now)
 	for all := s.policy.Inventories(); s.recount.read < len(all); s.recount.read++ {
 		s.survey(now, all[s.recount.read])
 		if s.recount.open == 0 { // do not wait an hour for the next count
 			s.timers.Stop(s.recount.timer)
-			s.recount.timer = s.timers.Schedule(now.Add(agentPollInterval), func() { s.recount.timer = nil })
+			s.recount.timer = s.timers.Schedule(now.Add(agents.PollInterval), func() { s.recount.timer = nil })
 		}
 	}
 	if s.recount.leading.IsZero() || s.recount.leading.After(now) {
@@ -150,12 +148,12 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 		s.reconsiderServices()
 	}
 	s.recoverer.stopAwaitingGoneNodes()
-	s.requestCopyLists()
-	s.recount.open = len(slices.DeleteFunc(s.Differences(nil), func(d Difference) bool { return !d.Open() }))
+	s.storage.RequestCopyLists()
+	s.recount.open = len(slices.DeleteFunc(s.Differences(nil), func(d recovery.Difference) bool { return !d.Open() }))
 	interval := time.Hour
 	switch {
 	case r.Incomplete():
-		interval = agentPollInterval
+		interval = agents.PollInterval
 	case s.recount.open > 0:
 		interval = recountInterval
 	case now.Sub(r.Time) > recoveryPeriod:
@@ -184,7 +182,7 @@ func (rec *recoverer) awaitReadmittedWorkers() {
 }
 
 func (rec *recoverer) stopAwaitingGoneNodes() {
-	gone := rec.goneAgents()
+	gone := rec.agentTable.Gone()
 	for peer, n := range rec.current.Awaited {
 		// A readmitted worker has no agent that could be marked as gone.
 		if gone[n.Agent] || (n.Agent == "" && rec.policy.IsRemoved(peer)) {
@@ -206,7 +204,7 @@ func (s *state) reconsiderServices() {
 		s.changed[id] = true
 		delete(s.starting, id) // discards the refusals, and revives the offers
 	}
-	s.emit(Event{VolumeWork: true})
+	s.storage.Reconsider()
 }
 
 func (rec *recoverer) endRecovery() {
@@ -221,6 +219,7 @@ func (rec *recoverer) endRecovery() {
 	}
 	rec.write(recoveryKey, nil)
 	rec.current = nil
+	rec.storage.SetRecovery(nil)
 }
 
 // lastIncarnation returns a number that no task of an instance has exceeded. A recovered record lacks the later tasks,

@@ -4,9 +4,10 @@ import (
 	"slices"
 	"testing"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
 
@@ -30,13 +31,13 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 	w.recoverState()
 	want := func(keep, open int) {
 		t.Helper()
-		if got := w.s.Backups()[0].Backup.Keep; got != keep || w.s.OpenDifferences() != open {
+		if got := w.s.Storage().Backups()[0].Backup.Keep; got != keep || w.s.OpenDifferences() != open {
 			t.Fatalf("got keep %d and %d open differences, want %d and %d", got, w.s.OpenDifferences(), keep, open)
 		}
 	}
 	w.steps("wait 1m", "wait 1s", "lead")
 	want(0, 1)
-	_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(HeldRetention, ""), true, nil)
+	_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(recovery.HeldRetention, ""), true, nil)
 	w.must(err)
 	w.steps("wait 1m", "wait 1s")
 	want(2, 0)
@@ -46,22 +47,22 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 
 func TestCanceledWipeKeepsTheGeneration(t *testing.T) {
 	w := newMoveWorld(t).beginLastPass()
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.wantLaunch("b", 3)
-	id := w.s.services["/db"].residentAt(0).ID()
-	w.must(w.s.WipeVolumes(w.now, id, nil))
+	id := w.s.services["/db"].volume.InstanceAt(0).ID()
+	w.must(w.s.Storage().WipeVolumes(w.now, id, nil))
 	w.steps("is db#2 KILLED")
-	w.s.CancelWipe(w.now, id)
-	w.must(w.s.WipeVolumes(w.now, id, w.reservations())) // the agent has not registered since the move
-	if got := w.s.releases.byID[id].ExpectedGeneration(); got != 3 {
-		t.Errorf("DESTROY expects the generation %d, want 3", got)
+	w.s.Storage().CancelWipe(w.now, id)
+	w.must(w.s.Storage().WipeVolumes(w.now, id, w.reservations())) // the agent has not registered since the move
+	if got := w.describeCopy(id); got.State != storage.Wiping || got.Generation != 3 {
+		t.Errorf("got %+v, want a DESTROY that expects the generation 3", got)
 	}
 }
 
 func TestOutdatedWipeIsReportedAsOrphan(t *testing.T) {
 	w := newMoveWorld(t)
-	v := w.s.Volumes(nil)[0]
-	w.must(w.s.WipeVolumes(w.now, v.Instance, nil))
+	v := w.s.Storage().Volumes(nil)[0]
+	w.must(w.s.Storage().WipeVolumes(w.now, v.Instance, nil))
 	w.steps("is db#1 KILLED")
 	for orphans, reported := range []uint64{1, 3} {
 		histories := placement.Histories{v.Role + "/" + v.Volumes[0].ID: {Generation: &reported}}
@@ -76,7 +77,7 @@ func TestOutdatedWipeIsReportedAsOrphan(t *testing.T) {
 
 func TestSecondRecoveryKeepsHeldOperations(t *testing.T) {
 	w := newMoveWorld(t)
-	w.must(w.s.WipeVolumes(w.now, w.s.Volumes(nil)[0].Instance, nil))
+	w.must(w.s.Storage().WipeVolumes(w.now, w.s.Storage().Volumes(nil)[0].Instance, nil))
 	for n := range 2 {
 		if w.recoverState(); len(w.s.HeldOperations()) != 1 {
 			t.Errorf("recovery %d holds %+v, want the wipe", n+1, w.s.HeldOperations())
@@ -91,14 +92,14 @@ func TestRecoveryWaitsForReadmittedWorkerUntilDiscarded(t *testing.T) {
 		t.Helper()
 		w.cluster.ReadmittedWorkers = func() map[string]string { return map[string]string{"peer": "shop"} }
 		w.steps("wait 1m", "wait 2h")
-		if why := w.s.recoverer.recoveryHold(w.s.services["/db"], 1); (why != "") != want {
+		if why := w.s.services["/db"].volume.MayMount(1).Reason; (why != "") != want {
 			t.Fatalf("got the hold %q, want one: %v", why, want)
 		}
 		w.steps("lead")
 	}
 	wantHold(true)
 	wantHold(true)
-	_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(AwaitedNode, "peer"), false, nil)
+	_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(recovery.AwaitedNode, "peer"), false, nil)
 	w.must(err)
 	wantHold(false)
 }
@@ -110,7 +111,7 @@ func TestRecoveryStopsWaitingForRemovedWorker(t *testing.T) {
 	for _, removed := range []bool{false, true} {
 		w.cluster.IsRemoved = func(string) bool { return removed }
 		w.steps("wait 1m", "wait 2h")
-		if why := w.s.recoverer.recoveryHold(w.s.services["/db"], 1); (why == "") != removed {
+		if why := w.s.services["/db"].volume.MayMount(1).Reason; (why == "") != removed {
 			t.Errorf("removed: %v: got the hold %q", removed, why)
 		}
 		if hosts := w.s.AwaitedHosts(); slices.Contains(hosts, "shop") == removed {
@@ -129,8 +130,8 @@ func TestOnlyNewVolumesWaitForAwaitedNodes(t *testing.T) {
 	if refuses(0) || !refuses(1) {
 		t.Errorf("refuses the index with volumes: %v, and the new one: %v", refuses(0), refuses(1))
 	}
-	if deadline := w.s.Deadline(); deadline.IsZero() || deadline.After(w.now.Add(agentPollInterval)) {
-		t.Errorf("the placement is repeated at %v, want within %v", deadline, agentPollInterval)
+	if deadline := w.s.Deadline(); deadline.IsZero() || deadline.After(w.now.Add(agents.PollInterval)) {
+		t.Errorf("the placement is repeated at %v, want within %v", deadline, agents.PollInterval)
 	}
 	awaited = nil
 	if refuses(1) {

@@ -48,7 +48,7 @@ func replicaKeyOf(a *definition.App) replicaKey {
 // update moves a service to the set of its latest definition.
 func (sets replicaSets) update(sv *Service) {
 	old, key := sv.replicaKey, replicaKeyOf(sv.App)
-	if key == old || isGroupVolume(sv.id) {
+	if key == old {
 		return
 	}
 
@@ -73,24 +73,13 @@ func (sv *Service) replicaSet() []*Service {
 	return set
 }
 
-func isReplica(i *Instance) bool { return i.Resident() && !i.Spare && !i.Lost }
+func (sv *Service) isReplica(i *Instance) bool { return i.Resident() && !i.Spare && !sv.isLost(i) }
 
 // countReplicas returns how many replicas of the services each agent will have when their moves have finished.
 func countReplicas(services ...*Service) map[string]int {
 	counts := map[string]int{}
 	for _, sv := range services {
-		for _, i := range sv.Instances {
-			if isReplica(i) && sv.activeMove(i.Index) == nil {
-				counts[i.Agent]++
-			}
-		}
-		for _, m := range sv.moves {
-			if m.Reverting && m.Secondary != nil {
-				counts[m.Secondary.Agent]++
-			} else if m.Active() {
-				counts[m.Agent]++
-			}
-		}
+		sv.volume.CountReplicas(counts)
 	}
 	return counts
 }

@@ -12,7 +12,7 @@ const (
 // snapshot, so each step that kills an instance is followed by a new one.
 func (u updater) convergeReplicated() replicatedResult {
 	// The census depends on which spare volumes are usable, and on which indexes are meant for canaries.
-	u.findLostSpares()
+	u.volume.FindLostSpares()
 	if u.inCanary() && !u.canariesAreExtra() {
 		u.chooseCanaries(u.sortedInstances())
 	}

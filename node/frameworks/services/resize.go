@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/pool"
 )
 
@@ -19,7 +20,7 @@ type VolumeNodes struct {
 
 // VolumesToMeasure reports whether an update changes a service that has volumes, and so should come with Update.Nodes.
 // It also returns the volumes that must be measured because they would shrink.
-func (s *Scheduler) VolumesToMeasure(u Update) (measure []VolumeSet, needed bool) {
+func (s *Scheduler) VolumesToMeasure(u Update) (measure []storage.VolumeSet, needed bool) {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		sv, next := s.services[id], u.Services[id]
 		if sv == nil || next == nil || !next.IsResident() {
@@ -28,7 +29,7 @@ func (s *Scheduler) VolumesToMeasure(u Update) (measure []VolumeSet, needed bool
 		for _, i := range sv.sortedInstances() {
 			needed = needed || i.Resident()
 			if len(sv.shrinks(i, next)) > 0 {
-				measure = append(measure, volumeSetOf(i))
+				measure = append(measure, sv.volume.Describe(i))
 			}
 		}
 	}

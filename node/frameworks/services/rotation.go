@@ -79,7 +79,7 @@ func (s *state) networkMapLag() time.Duration {
 // canTakeOver reports whether a ready instance can get the new connections of a stopping one.
 func (sv *Service) canTakeOver(a *definition.App, stopping *Instance) bool {
 	if slices.ContainsFunc(a.Publish, func(p definition.Published) bool { return p.Nodes == definition.InstanceNodes }) {
-		return slices.ContainsFunc(sv.placed.onAgent[stopping.Agent], sv.ready)
+		return slices.ContainsFunc(sv.placed.OnAgent[stopping.Agent], sv.ready)
 	}
 	for _, i := range sv.Instances {
 		if sv.ready(i) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
 )
 
 // scale adjusts a service to the desired instance count by retiring or reusing existing instances. It reports whether
@@ -50,7 +50,8 @@ func (s *state) reuse(i *Instance) {
 	if !i.Spare {
 		return
 	}
-	i.Spare, i.Displaced = false, instance.Displacement{}
+	i.Spare = false
+	s.services[i.Service].volume.Reuse(i)
 	s.storeInstance(i)
 	if i.Dormant && i.Resident() {
 		s.track(i, i.TaskIDs())
@@ -105,15 +106,15 @@ func (u updater) deleteVacancies(c *census) (changed bool) {
 
 // unusedIndexes returns n instance indexes that a service does not use: those with a layer, and then the lowest.
 func (sv *Service) unusedIndexes(n int) (out []int) {
-	for index := range sv.placedLayers.atIndex {
-		if sv.placed.atIndex[index] == nil {
+	for index := range sv.placedLayers.AtIndex {
+		if sv.placed.AtIndex[index] == nil {
 			out = append(out, index)
 		}
 	}
 	slices.Sort(out)
 	out = out[:min(len(out), n)]
 	for index := 0; len(out) < n; index++ {
-		if sv.placed.atIndex[index] == nil && sv.placedLayers.atIndex[index] == nil {
+		if sv.placed.AtIndex[index] == nil && sv.placedLayers.AtIndex[index] == nil {
 			out = append(out, index)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/protection"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -72,6 +72,7 @@ type world struct {
 	lookups     []*TagLookup            // unfinished, oldest first
 	offers      int
 	launches    int
+	seed        byte             // leaders repeat IDs unless this changes, or a task is launched between them
 	policy      placement.Policy // of the next leader, which reads cluster
 	cluster     placementtest.Cluster
 	volumes     []string // persistence IDs
@@ -98,7 +99,7 @@ func newWorld(t testing.TB) *world {
 func (w *world) lead() {
 	w.policy.Cluster = placementtest.Policy(&w.cluster).Cluster
 	w.cluster.Agents = func() []*registry.Agent { return w.members }
-	s, err := New([32]byte{byte(len(w.names))}, w.entries, w.policy)
+	s, err := New([32]byte{byte(len(w.names)), w.seed}, w.entries, w.policy)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -296,18 +297,18 @@ func (w *world) do(line string) {
 			w.printf("%s: %s", p.ID, p.Reason)
 		}
 	case "volumes":
-		for _, v := range w.s.Volumes(w.reservations()) {
+		for _, v := range w.s.Storage().Volumes(w.reservations()) {
 			w.printf("%s of %s on %s: index %d, %s", w.volumeName(v.Volumes[0].ID), v.Service, v.Host, v.Index, v.State)
 		}
 	case "attach", "destroy": // attach TASK INDEX, destroy TASK: acts on the task's volumes
 		id, _ := placement.SplitTaskID(w.ids[words[1]])
 		var err error
 		if words[0] == "destroy" {
-			err = w.s.WipeVolumes(w.now, id, w.reservations())
+			err = w.s.Storage().WipeVolumes(w.now, id, w.reservations())
 		} else if index, notNumber := strconv.Atoi(words[2]); notNumber != nil {
 			w.t.Fatal(notNumber)
 		} else {
-			err = w.s.AttachVolumes(w.now, id, index, w.reservations())
+			err = w.s.Storage().AttachVolumes(w.now, id, index, w.reservations())
 		}
 		if err != nil {
 			w.printf("%v", err)

@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/storage"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -38,10 +39,6 @@ type parts struct {
 	images    images
 	quotas    quotas
 	recoverer recoverer
-	releases  releases
-	standbys  standbys
-	backups   backupSchedule
-	mover     mover
 }
 
 // New restores a Scheduler from its stored entries. The seed must be unique, because IDs are generated from it.
@@ -52,28 +49,35 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 	s := &Scheduler{state: st, dirtyDeployments: map[*Deployment]bool{}}
 	s.parts = parts{
 		namespace{state: st, groups: map[string]Group{}},
-		images{state: st},
-		quotas{state: st, listVolumes: s.Volumes},
+		images{state: st, advancePulls: map[string]map[string]*advancePull{}},
+		quotas{state: st},
 		recoverer{state: st, images: &s.images},
-		releases{
-			state: st, recoverer: &s.recoverer, undeleted: map[string]*Instance{}, byID: map[string]*release{},
-			byTask: map[string]*release{}, byAgent: map[string]map[*release]bool{}, canceled: map[string]uint64{},
-		},
-		standbys{state: st, recoverer: &s.recoverer, releases: &s.releases, watched: map[string]bool{}},
-		backupSchedule{state: st, recoverer: &s.recoverer, records: map[string]*backupRecord{}, failing: map[string]bool{}},
-		mover{st, &s.images, &s.quotas, &s.releases, &s.backups, &s.standbys},
 	}
+	st.storage = storage.New(storage.Config{
+		Driver: st.driver, Demand: st.demand, Policy: &st.policy, Agents: st.agentTable, Timers: &st.timers,
+		Scheduler: catalogHost{s},
+	})
 	s.load(entries)
-	s.loadHomes()
 	s.quotas.loadUsage()
 	return s, nil
+}
+
+// Storage returns the catalog of volumes. Like the Scheduler, it is not safe for concurrent use.
+func (s *Scheduler) Storage() *storage.Catalog { return s.storage }
+
+// addService adds a service that has neither a definition nor instances yet.
+func (s *Scheduler) addService(id string) *Service {
+	sv := &Service{state: s.state, id: id, Instances: map[string]*Instance{}}
+	sv.volume = s.storage.Register(id, volumeOwner{sv, &s.parts})
+	s.services[id] = sv
+	return sv
 }
 
 // Framework returns the FrameworkInfo to subscribe with. DNS names are derived from the framework's name.
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
 // Idle reports whether the scheduler has no work, and therefore does not need to subscribe as a framework.
-func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releases.byID) == 0 }
+func (s *Scheduler) Idle() bool { return len(s.services) == 0 && s.storage.Idle() }
 
 // Handle applies an event from the framework's subscription. The scheduler reacts to all accumulated events in the next
 // call of Tick.
@@ -98,10 +102,7 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 // their volumes, because reservations belong to a role and not to the framework.
 func (s *Scheduler) FrameworkRemoved(now time.Time) {
 	for _, i := range s.tasks {
-		if isGroupVolume(i.Service) {
-			continue
-		}
-		i.DoubtVolumes()
+		s.services[i.Service].volume.Doubt(i)
 		if !i.Dormant {
 			i.State = mesos.TaskState_TASK_KILLED.String()
 		}
@@ -123,7 +124,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	}
 	s.offers = nil
 	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
-	s.driver.Tick(now, s.wantedRoles())
+	s.driver.Tick(now, s.demand.Roles())
 	s.needs.Update(now, s.driver, s.policy, len(s.starting) > 0, s.waitingTasks)
 }
 
@@ -135,7 +136,13 @@ func (s *Scheduler) Deadline() time.Time {
 // TakeOutput returns and clears the pending output. The entries must be stored before the calls are sent.
 func (s *Scheduler) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []Event) {
 	writes, calls := s.driver.TakeOutput()
-	events := s.events
+	events, out := s.events, s.storage.TakeOutput()
+	for _, m := range out.FailedMoves {
+		events = append(events, Event{FailedMove: &m})
+	}
+	if out.Work {
+		events = append(events, Event{VolumeWork: true})
+	}
 	s.events = nil
 	return writes, calls, events
 }
@@ -151,11 +158,13 @@ func (s *Scheduler) settle(now time.Time) {
 		s.tookOver = now
 	}
 	s.lastSettled = now
-	s.resetLiveness()
+	s.storage.Begin(now)
+	s.agentTable.ResetLiveness()
 	s.timers.FireDue(now)
 	s.advanceRecovery(now)
 	s.applyEvacuations(now)
-	for s.indexVolumeUsers(); len(s.changed)+len(s.dirtyDeployments) > 0; s.indexVolumeUsers() {
+	for s.hasChanges() {
+		s.storage.Reconcile()
 		ids := slices.Sorted(maps.Keys(s.changed))
 		// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
 		s.changed = map[string]bool{}
@@ -175,6 +184,13 @@ func (s *Scheduler) settle(now time.Time) {
 		s.advance(now)
 	}
 	s.armPolls(now)
+	s.storage.End()
+}
+
+// hasChanges reports whether settle must continue. It first tells the catalog which volumes the changed services mount.
+func (s *Scheduler) hasChanges() bool {
+	s.storage.IndexUsers(s.changed)
+	return len(s.changed)+len(s.dirtyDeployments) > 0 || s.storage.HasChanges()
 }
 
 // applyEvacuations updates the evacuation state of the instances on each agent whose drain or maintenance has begun or

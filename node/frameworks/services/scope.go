@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 )
@@ -33,22 +35,22 @@ func (u updater) currentBasis() scopeBasis {
 	return scopeBasis{u.App, u.Active, u.neverHealthy, u.policy.HasQuota(u.id)}
 }
 
-// touch records that an instance or layer has entered or left a location, or has changed there.
-func (sv *Service) touch(at location) {
-	sv.usage.invalidate(at.index)
-	sv.scope.add(at.agent)
-	for _, other := range sv.placed.atIndex[at.index] {
+// touch records that an instance or layer has entered or left a instance.Location, or has changed there.
+func (sv *Service) touch(at instance.Location) {
+	sv.usage.invalidate(at.Index)
+	sv.scope.add(at.Agent)
+	for _, other := range sv.placed.AtIndex[at.Index] {
 		sv.scope.add(other.Agent)
 	}
 }
 
 // inScope returns the items on the agents in a scope, in no particular order.
-func inScope[T comparable](sc scope, l locations[T]) (items []T) {
+func inScope[T comparable](sc scope, l instance.Locations[T]) (items []T) {
 	if sc.agents == nil {
-		return slices.AppendSeq(make([]T, 0, len(l.of)), maps.Keys(l.of))
+		return slices.AppendSeq(make([]T, 0, len(l.Of)), maps.Keys(l.Of))
 	}
 	for agent := range sc.agents {
-		items = append(items, l.onAgent[agent]...)
+		items = append(items, l.OnAgent[agent]...)
 	}
 	return items
 }
@@ -57,12 +59,12 @@ func inScope[T comparable](sc scope, l locations[T]) (items []T) {
 func (sv *Service) instancesInScope() []*Instance { return sortByIndex(inScope(sv.scope, sv.placed)) }
 
 // nodesInScope returns the agents in the scope, sorted by ID.
-func (u updater) nodesInScope() (nodes []member) {
+func (u updater) nodesInScope() (nodes []agents.Member) {
 	if u.scope.agents == nil {
-		return u.agentTable.list()
+		return u.agentTable.List()
 	}
 	for _, agent := range slices.Sorted(maps.Keys(u.scope.agents)) {
-		if m, known := u.agentTable.byID[agent]; known {
+		if m, known := u.agentTable.ByID[agent]; known {
 			nodes = append(nodes, m)
 		}
 	}
@@ -77,12 +79,12 @@ func (u updater) narrowScope() {
 	}
 	matches, next := placement.Matcher(u.Active), map[string]bool{}
 	for _, m := range u.nodesInScope() {
-		if here := u.placed.onAgent[m.Agent]; len(here) == 0 && matches(m.Node) {
+		if here := u.placed.OnAgent[m.Agent]; len(here) == 0 && matches(m.Node) {
 			next[m.Agent] = true
 		}
 	}
 	for _, i := range inScope(u.scope, u.placed) {
-		if u.agentTable.byID[i.Agent].state != agentActive || u.needsAttention(i) {
+		if u.agentTable.ByID[i.Agent].State != agents.Active || u.needsAttention(i) {
 			next[i.Agent] = true
 		}
 	}
@@ -96,7 +98,7 @@ func (u updater) narrowScope() {
 
 func (sv *Service) needsAttention(i *Instance) bool {
 	return !sv.stable(i) || sv.reasonToReplace(i) != noReason || i.Evacuation != driver.NoEvacuation ||
-		sv.global.held[i.Index] != nil || sv.global.unresolved[i.Agent] != "" || len(sv.placed.atIndex[i.Index]) > 1
+		sv.global.held[i.Index] != nil || sv.global.unresolved[i.Agent] != "" || len(sv.placed.AtIndex[i.Index]) > 1
 }
 
 // These constants control how status updates are batched. The converge method visits all instances in the scope, so

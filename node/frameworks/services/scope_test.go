@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos/scheduler"
 )
 
@@ -17,7 +18,7 @@ func TestGlobalServiceVisitsOnlyNodesThatNeedAttention(t *testing.T) {
 	if want := map[string]bool{"agent-b": true}; !maps.Equal(sv.scope.agents, want) || sv.Active.Instances != 3 {
 		t.Errorf("got the scope %v and %d instances, want %v and 3", sv.scope.agents, sv.Active.Instances, want)
 	}
-	if only := map[want]bool{{"*", "agent-b"}: true}; !maps.Equal(sv.wants, only) {
+	if only := map[driver.Want]bool{{Role: "*", Agent: "agent-b"}: true}; !maps.Equal(sv.wants, only) {
 		t.Errorf("it requests the offers %v, want %v", sv.wants, only)
 	}
 }

@@ -79,7 +79,7 @@ func (s *Scheduler) RollSecrets(now time.Time) (warnings []string) {
 	c := Change{}
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		a := s.App(id)
-		if a == nil || isGroupVolume(id) {
+		if a == nil {
 			continue
 		}
 		if len(a.NodeLabels)+len(s.services[id].nodeValues()) > 0 {

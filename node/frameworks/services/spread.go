@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
 )
 
 // This file keeps the replicas of a set on different nodes, and reports those that share one needlessly.
@@ -43,7 +42,7 @@ func (p placer) expectsOfferWithoutReplicas(r *placement.Request) bool {
 	for _, o := range p.batch.Offers() {
 		offered[o.Node.Agent] = offered[o.Node.Agent] || o.Role == r.App.Role
 	}
-	return slices.ContainsFunc(p.recentMachines(), func(m placement.Machine) bool {
+	return slices.ContainsFunc(p.agentTable.RecentMachines(p.lastSettled), func(m placement.Machine) bool {
 		agent := m.Node().Agent
 		refusal := p.refusals[agent].Reason
 		if offered[agent] || r.InstancesOn(agent) > 0 || (refusal != "" && refusal != placement.UnfulfilledRole) {
@@ -52,30 +51,6 @@ func (p placer) expectsOfferWithoutReplicas(r *placement.Request) bool {
 		return m.UnavailableReason() == "" && r.Exclude(agent) == "" && m.UnmetConstraint(r) == "" &&
 			m.PermanentRefusal(r.App).Reason == ""
 	})
-}
-
-// targetRank orders the suitable targets of a move.
-type targetRank struct {
-	replicas   int
-	hasStandby bool
-	freeCPUs   float64
-}
-
-func (a targetRank) isBetterThan(b targetRank) bool {
-	return cmp.Or(
-		cmp.Compare(a.replicas, b.replicas),
-		compareBool(b.hasStandby, a.hasStandby),
-		cmp.Compare(b.freeCPUs, a.freeCPUs),
-	) < 0
-}
-
-// countReplicasOfVolumes is countReplicas for the sets of volumes that move together.
-func countReplicasOfVolumes(volumes []volumeRef) map[string]int {
-	var services []*Service
-	for _, v := range volumes {
-		services = append(services, v.sv.replicaSet()...)
-	}
-	return countReplicas(services...)
 }
 
 // Colocation is a node whose loss would leave a replica set without a majority, and a move that improves that.
@@ -122,23 +97,23 @@ func (s *Scheduler) findColocation(now time.Time, set []*Service, machines []pla
 		c.Services = append(c.Services, sv.id)
 	}
 	targets := slices.DeleteFunc(slices.Clone(machines), func(m placement.Machine) bool {
-		return counts[m.Node().Agent]+2 > c.Count || !s.responds(m.Node().Agent)
+		return counts[m.Node().Agent]+2 > c.Count || !s.agentTable.Responds(m.Node().Agent)
 	})
 
 	// The first replica is often the primary, so prefer the last.
 	for _, sv := range slices.Backward(set) {
 		for _, i := range slices.Backward(sv.sortedInstances()) {
-			if !isReplica(i) || counts[i.Agent] != c.Count {
+			if !sv.isReplica(i) || counts[i.Agent] != c.Count {
 				continue
 			}
-			target, possible := s.planSeparation(now, volumeRef{sv, i.Index}, targets)
+			target, possible := s.storage.PlanSeparation(now, sv.volume, i.Index, targets)
 			if !possible {
 				break // the service's other instances have the same needs
 			}
 			c.Host = i.Host
 			c.Service, c.Index = sv.id, i.Index
 			c.ToAgent, c.ToHost = target.Agent, target.Host
-			c.ExceedsQuota = s.quotas.checkRetainedQuota(sv, i.Index) != nil
+			c.ExceedsQuota = sv.volume.ExceedsQuota(i.Index)
 			return c, true
 		}
 	}
@@ -153,28 +128,10 @@ func (s *Scheduler) isDisrupted(set []*Service) bool {
 			return true
 		}
 		for _, i := range sv.Instances {
-			if !i.Spare && (!sv.coversStop(i) || down(i) || sv.activeMove(i.Index) != nil) {
+			if !i.Spare && (!sv.coversStop(i) || down(i) || sv.volume.HasMove(i.Index)) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// planSeparation returns a machine to which StartMove would take a replica, without any other replica of its set.
-func (s *Scheduler) planSeparation(now time.Time, v volumeRef, machines []placement.Machine) (placement.Node, bool) {
-	all := withCompanions(v)
-	for _, companion := range all[1:] {
-		if slices.Contains(v.sv.replicaSet(), companion.sv) || s.checkMovable(companion) != nil {
-			return placement.Node{}, false
-		}
-	}
-
-	r := MoveRequest{Kind: protection.Relocation}
-	for _, r.Agent = range s.candidateAgents(r, all, machines) {
-		if plans, err := s.planTogether(now, r, all, 1, machines); err == nil {
-			return plans[0].target, true
-		}
-	}
-	return placement.Node{}, false
 }

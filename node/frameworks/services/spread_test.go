@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 const largeResources = " cpus:64;mem:4096;disk:1000;ports:[31000-31010] role=services"
@@ -106,8 +106,8 @@ func TestDrainSpreadsReplicas(t *testing.T) {
 		machines := []placement.Machine{w.machine("b", largeResources), w.machineWith("c"), w.machineWith("d")}
 		for _, sv := range w.s.services {
 			for _, i := range sv.sortedInstances() {
-				r := MoveRequest{Kind: protection.Relocation, Service: sv.id, Index: &i.Index}
-				_, err := w.s.StartMove(w.now, r, machines)
+				r := storage.MoveRequest{Kind: storage.Relocation, Service: sv.id, Index: &i.Index}
+				_, err := w.s.Storage().StartMove(w.now, r, machines)
 				w.must(err)
 			}
 		}
@@ -129,8 +129,8 @@ func TestColocationSuggestsAMoveThatIsAccepted(t *testing.T) {
 			t.Fatalf("got %+v, want one set with 2 of 3 on a node", got)
 		}
 		c := got[0]
-		r := MoveRequest{Kind: protection.Relocation, Service: c.Service, Index: &c.Index, Agent: c.ToAgent}
-		_, err := w.s.StartMove(w.now, r, machines)
+		r := storage.MoveRequest{Kind: storage.Relocation, Service: c.Service, Index: &c.Index, Agent: c.ToAgent}
+		_, err := w.s.Storage().StartMove(w.now, r, machines)
 		w.must(err)
 		w.wantReplicas("a", "b", "d")
 		if got := w.s.Colocations(w.now, machines); got != nil {

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -31,14 +32,14 @@ func (w moveWorld) placeCopy(offered string) {
 
 func (w moveWorld) finishPass() {
 	w.t.Helper()
-	oldest := slices.MinFunc(w.s.Passes(), func(a, b protection.Pass) int { return a.Last.Compare(b.Last) })
-	w.s.FinishPass(w.now, protection.PassReport{Copy: oldest.Copy.Instance, Time: w.now})
+	oldest := slices.MinFunc(w.s.Storage().Passes(), func(a, b protection.Pass) int { return a.Last.Compare(b.Last) })
+	w.s.Storage().FinishPass(w.now, protection.PassReport{Copy: oldest.Copy.Instance, Time: w.now})
 	w.steps("wait 4s", "wait 4s")
 }
 
 func (w moveWorld) wantPasses(want int) {
 	w.t.Helper()
-	if got := w.s.Passes(); len(got) != want {
+	if got := w.s.Storage().Passes(); len(got) != want {
 		w.t.Fatalf("got the passes %+v, want %d", got, want)
 	}
 }
@@ -46,7 +47,7 @@ func (w moveWorld) wantPasses(want int) {
 func (w moveWorld) wantCopies(want ...string) {
 	w.t.Helper()
 	var got []string
-	for _, v := range w.s.Volumes(nil) {
+	for _, v := range w.s.Storage().Volumes(nil) {
 		got = append(got, fmt.Sprint(v.State, " on ", v.Host))
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
@@ -55,8 +56,8 @@ func (w moveWorld) wantCopies(want ...string) {
 }
 
 func (w moveWorld) copyOn(host string) string {
-	all := w.s.Volumes(nil)
-	return all[slices.IndexFunc(all, func(v VolumeSet) bool { return v.Host == host })].Instance
+	all := w.s.Storage().Volumes(nil)
+	return all[slices.IndexFunc(all, func(v storage.VolumeSet) bool { return v.Host == host })].Instance
 }
 
 func (w moveWorld) machines(hosts ...string) (all []placement.Machine) {
@@ -70,15 +71,15 @@ func (w moveWorld) machines(hosts ...string) (all []placement.Machine) {
 }
 
 func (w moveWorld) recoverFromLossOf(host string, up ...string) error {
-	r := MoveRequest{Kind: protection.Recovery, Service: "/db", Unavailable: w.copyOn(host)}
-	_, err := w.s.StartMove(w.now, r, w.machines(up...))
+	r := storage.MoveRequest{Kind: storage.Recovery, Service: "/db", Unavailable: w.copyOn(host)}
+	_, err := w.s.Storage().StartMove(w.now, r, w.machines(up...))
 	return err
 }
 
-func (w moveWorld) reportLast(o protection.MoveOutcome) {
+func (w moveWorld) reportLast(o storage.MoveOutcome) {
 	w.t.Helper()
-	m := w.s.Moves()[len(w.s.Moves())-1]
-	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
+	m := w.s.Storage().Moves()[len(w.s.Storage().Moves())-1]
+	w.must(w.s.Storage().ReportMove(w.now, storage.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
 }
 
 func (w moveWorld) wantRefusal(err error, want string) {
@@ -90,14 +91,14 @@ func (w moveWorld) wantRefusal(err error, want string) {
 
 func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
 	w := newStandbyWorld(t)
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Recovery, Service: "/db"}, w.machines("b"))
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Recovery, Service: "/db"}, w.machines("b"))
 	w.wantRefusal(err, "is available on a")
 	w.wantRefusal(w.recoverFromLossOf("a", "c"), "on b, which is unreachable")
 	w.must(w.recoverFromLossOf("a", "b", "c"))
 	w.wantPasses(0)
-	w.wantRefusal(w.s.WipeVolumes(w.now, w.copyOn("b"), nil), "in progress")
+	w.wantRefusal(w.s.Storage().WipeVolumes(w.now, w.copyOn("b"), nil), "in progress")
 	w.steps("lead")
-	w.report(protection.Copied)
+	w.report(storage.Copied)
 	w.wantStart("b", true)
 	w.wantCopies("in use on b", "retained on a")
 	if got := w.steps("lead", "is db#1 UNREACHABLE", "is db#1 RUNNING"); !strings.Contains(got, "kill db#1") {
@@ -116,10 +117,10 @@ func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
 
 func TestFailedOrCanceledRecoveryKeepsTheCopy(t *testing.T) {
 	w := newStandbyWorld(t)
-	for _, outcome := range []protection.MoveOutcome{protection.Interrupted, protection.FailedPermanently, protection.NotCreated} {
+	for _, outcome := range []storage.MoveOutcome{storage.Interrupted, storage.FailedPermanently, storage.NotCreated} {
 		w.must(w.recoverFromLossOf("a", "b"))
 		w.report(outcome)
-		w.must(w.s.CancelMove(w.now, w.move().ID))
+		w.must(w.s.Storage().CancelMove(w.now, w.move().ID))
 		w.wantCopies("in use on a", "standby on b")
 	}
 	w.steps("wait 4s")
@@ -140,7 +141,7 @@ func TestCopyIsTransferredToAReplacementAndThenFollowsIt(t *testing.T) {
 		w.wantStart("b:a", false)
 		w.declareReplacement("agent-b")
 		w.wantStart("b:a", false)
-		w.report(protection.Copied)
+		w.report(storage.Copied)
 		w.wantStart("b:a", true)
 		w.steps("is db#2 RUNNING", "wait 4s")
 		w.wantCopies("in use on a", "standby on c")
@@ -154,9 +155,9 @@ func TestOtherDataNeverOverwritesACopy(t *testing.T) {
 		"restore": func(w moveWorld) {
 			w.restore("c")
 			w.steps("offer c" + moveResources)
-			w.report(protection.Copied)
+			w.report(storage.Copied)
 			w.steps("is db#1 KILLED")
-			w.report(protection.Finalized)
+			w.report(storage.Finalized)
 		},
 	} {
 		w := newStandbyWorld(t)
@@ -164,12 +165,12 @@ func TestOtherDataNeverOverwritesACopy(t *testing.T) {
 		replace(w)
 		for _, step := range []string{"offer c" + moveResources, "is db#2 RUNNING", "wait 61s"} {
 			w.steps(step)
-			if _, err := w.s.PassOf(id); !errors.Is(err, ErrObsolete) {
+			if _, err := w.s.Storage().PassOf(id); !errors.Is(err, storage.ErrObsolete) {
 				t.Errorf("the copy gets passes after a %s", name)
 			}
 		}
-		if v, err := w.s.findCopy(id, nil); v.State != Retained {
-			t.Errorf("after a %s, got the copy %+v (%v), want it retained", name, v, err)
+		if v := w.describeCopy(id); v.State != storage.Retained {
+			t.Errorf("after a %s, got the copy %+v, want it retained", name, v)
 		}
 		w.wantRefusal(w.recoverFromLossOf("c", "a", "b"), "neither a complete copy")
 	}
@@ -181,8 +182,8 @@ func TestCopyIsDeletedOnlyAfterItsReplacementIsComplete(t *testing.T) {
 		w.steps(change)
 		w.placeCopy("c")
 		w.wantCopies("in use on a", "standby on b", "standby on c")
-		r := MoveRequest{Kind: protection.Attachment, Service: "/db", Copy: w.copyOn("c")}
-		_, err := w.s.StartMove(w.now, r, w.machines("c"))
+		r := storage.MoveRequest{Kind: storage.Attachment, Service: "/db", Copy: w.copyOn("c")}
+		_, err := w.s.Storage().StartMove(w.now, r, w.machines("c"))
 		w.wantRefusal(err, "not complete")
 		w.finishPass()
 		w.wantCopies("in use on a", "standby on c", "wiping on b")
@@ -194,10 +195,10 @@ func TestCopyOfAnotherLineageReplacesNoCopy(t *testing.T) {
 	w.steps("nodes a b=draining c")
 	w.placeCopy("c")
 	w.wantPasses(2)
-	w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn("c"), Time: w.now, Lineage: "empty"})
+	w.s.Storage().FinishPass(w.now, protection.PassReport{Copy: w.copyOn("c"), Time: w.now, Lineage: "empty"})
 	w.steps("wait 4s", "wait 4s")
 	for _, host := range []string{"b", "c"} {
-		w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn(host), Error: "another lineage", Diverged: true})
+		w.s.Storage().FinishPass(w.now, protection.PassReport{Copy: w.copyOn(host), Error: "another lineage", Diverged: true})
 		w.wantCopies("in use on a", "retained on b", "standby on c")
 	}
 }
@@ -205,7 +206,7 @@ func TestCopyOfAnotherLineageReplacesNoCopy(t *testing.T) {
 func TestRecoveryFailsWhenTheCopysNodeIsGone(t *testing.T) {
 	w := newStandbyWorld(t)
 	w.must(w.recoverFromLossOf("a", "b"))
-	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: w.move().ID, Outcome: protection.Interrupted, Error: "no route"}))
+	w.must(w.s.Storage().ReportMove(w.now, storage.MoveReport{ID: w.move().ID, Outcome: storage.Interrupted, Error: "no route"}))
 	w.members[1].Status = registry.Agent_GONE.Enum()
 	w.steps("wait 4s")
 	w.wantRefusal(errors.New(w.move().Error), "b is gone")
@@ -222,12 +223,12 @@ func TestRemovingTheFieldKeepsTheCopyWhileTheSourceIsDown(t *testing.T) {
 
 func TestRetainedVolumeSurvivesTheLossOfTheMovesTarget(t *testing.T) {
 	w := newMoveWorld(t).beginLastPass()
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.wantLaunch("b", 3)
 	w.steps("is db#2 RUNNING", "is db#2 UNREACHABLE")
-	w.wantRefusal(w.s.ConfirmMove(w.now, w.move().ID), "may be its only copy")
+	w.wantRefusal(w.s.Storage().ConfirmMove(w.now, w.move().ID), "may be its only copy")
 	w.must(w.recoverFromLossOf("b", "a"))
-	w.reportLast(protection.Copied)
+	w.reportLast(storage.Copied)
 	w.wantStart("a", true)
 	w.wantCopies("in use on a", "retained on b")
 }
@@ -237,9 +238,9 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 	w.steps("nodes a b c")
 	switchTo := func(host string, task int) {
 		w.steps("offer " + host + moveResources)
-		w.reportLast(protection.Copied)
+		w.reportLast(storage.Copied)
 		w.steps(fmt.Sprintf("is db#%d KILLED", task))
-		w.reportLast(protection.Finalized)
+		w.reportLast(storage.Finalized)
 		w.wantStart(host, true)
 		w.steps(fmt.Sprintf("is db#%d RUNNING", task+1))
 	}
@@ -247,7 +248,7 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 		w.restore(host)
 		switchTo(host, n+1)
 	}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Attachment, Service: "/db", Copy: w.copyOn("a")}, w.machines("a"))
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Attachment, Service: "/db", Copy: w.copyOn("a")}, w.machines("a"))
 	w.must(err)
 	switchTo("a", 3)
 	w.wantCopies("in use on a", "retained on b", "retained on c")
@@ -255,11 +256,11 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 
 func TestRevertFindsItsVolumeUnderANewAgentID(t *testing.T) {
 	w := newMoveWorld(t).beginLastPass()
-	w.report(protection.Finalized)
+	w.report(storage.Finalized)
 	w.steps("nodes b c")
 	w.members[1].Info.Hostname, w.reserved["agent-c"] = new("a"), w.reserved["agent-a"]
 	w.cluster.Unoffered = func() []placement.Machine { return w.machines("b", "c") }
-	w.must(w.s.RevertMove(w.now, w.move().ID, w.machines("b", "c")))
+	w.must(w.s.Storage().RevertMove(w.now, w.move().ID, w.machines("b", "c")))
 	if got := w.move().Secondary.Agent; got != "agent-c" {
 		t.Errorf("the revert uses %s, want the new agent ID", got)
 	}
@@ -273,7 +274,7 @@ func TestCopiesObeyQuotasAndPools(t *testing.T) {
 		{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`, "offer a"+moveResources)
 	w.steps(q.all("/shop/db", "RUNNING"))
 	w.placeCopy("b")
-	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "disk: 100 of 150")
+	w.wantRefusal(errors.New(w.s.Storage().Standbys()[0].Obstacle), "disk: 100 of 150")
 	q.quota["disk"] = 200
 	w.placeCopy("b")
 	w.finishPass()
@@ -286,7 +287,7 @@ func TestCopiesObeyQuotasAndPools(t *testing.T) {
 	w.steps("nodes a b", `change /shop/db :: {"standby":{"pools":["office"]}}`)
 	w.placeCopy("b")
 	w.wantPasses(0)
-	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "matches its pools")
+	w.wantRefusal(errors.New(w.s.Storage().Standbys()[0].Obstacle), "matches its pools")
 	w.wantRefusal(w.policy.CheckConfined("/shop", "/shop/db", w.s.App("/shop/db"), ""), "standby.pools: office")
 }
 
@@ -304,7 +305,7 @@ func TestConfinedNodeGetsOnlyDataThatItMayRunOrThatSelectsIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if why := protection.StandbyExclusion(a)(worker); (why == "") != allowed {
+		if why := storage.StandbyExclusion(a)(worker); (why == "") != allowed {
 			t.Errorf("with %s, got the exclusion %q", fields, why)
 		}
 	}

@@ -3,10 +3,12 @@ package services
 import (
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/lib/timers"
 )
 
@@ -16,7 +18,6 @@ type state struct {
 	policy      placement.Policy
 	timers      timers.Queue
 	events      []Event
-	volumeWork  bool // Event.VolumeWork was emitted since the last RunnableBackups
 	lastSettled time.Time
 	tookOver    time.Time // when this scheduler took over running instances, if it did
 
@@ -27,18 +28,18 @@ type state struct {
 
 	changed         map[string]bool     // IDs of the services that must be reconciled
 	starting        map[string]*Service // services that wait for offers, by ID
-	demand          demand
+	demand          *driver.Demand
 	revocableDemand map[string]bool            // the revocable services that need offers
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
+	evictAbove      int                        // size of agents that triggers evictGoneAgents
+	agentTable      *agents.Table
 	obstacleFinder  placement.ObstacleFinder
 	modes
 
-	moving      map[string]*Service // the services that have moves, by ID
-	volumeIndex volumeIndex
+	storage     *storage.Catalog
 	replicaSets replicaSets
 
-	orphanedCopies map[string]VolumeSet     // by instance ID; see DateOrphan
-	awaitedCopies  map[groupVolumeCopy]bool // see lostgroupvolumes.go
+	awaitedCopies map[groupVolumeCopy]bool // see lostgroupvolumes.go
 }
 
 func newState(d *driver.Driver, policy placement.Policy) *state {
@@ -46,17 +47,19 @@ func newState(d *driver.Driver, policy placement.Policy) *state {
 		policy.GroupVolumes = &placement.GroupVolumes{}
 		policy.GroupVolumes.SetJobs(nil, true)
 	}
-	return &state{
+	s := &state{
 		driver: d, policy: policy, services: map[string]*Service{}, tasks: map[string]*Instance{},
 		members: map[string]*Instance{}, problems: map[string]string{}, changed: map[string]bool{},
-		starting: map[string]*Service{}, demand: demand{d, map[string]int{}, map[want]int{}},
-		revocableDemand: map[string]bool{}, agents: map[string]*placement.Node{}, moving: map[string]*Service{},
+		starting: map[string]*Service{}, demand: driver.NewDemand(d),
+		revocableDemand: map[string]bool{}, agents: map[string]*placement.Node{},
 		replicaSets: replicaSets{},
 		modes:       modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}},
 	}
+	s.agentTable = agents.NewTable(&s.policy, s.markAgentChanged)
+	return s
 }
 
-// Service is an app or pod with its instances, or a tracked group volume with its live copies.
+// Service is an app or pod with its instances.
 type Service struct {
 	*state
 	App          *definition.App      // the latest definition; nil if the service is being deleted
@@ -81,7 +84,6 @@ type Service struct {
 	previousAgents map[int]string // by instance index; not stored; see recordPreviousAgent
 
 	obstacleCache placement.ObstacleCache
-	searchFailure *searchFailure // may be nil
 
 	wasHealthy bool   // see recordHealthy
 	wasTenant  bool   // see recordTenant
@@ -91,8 +93,7 @@ type Service struct {
 
 	emptyStarts map[string]emptyStart // by the ID of the lost instance
 
-	volume *trackedVolume          // nil unless this is a group volume; see trackedvolumes.go
-	mounts []definition.GroupMount // see groupMounts
+	volume *storage.Volume // its persistent volumes, and the group volumes that it mounts
 
 	groupVolumeHosts map[string][]string // see groupvolumes.go
 
@@ -101,14 +102,11 @@ type Service struct {
 
 	tagPulls map[string]map[string]time.Time // by tag and agent ID; see recordHostPull
 
-	pulls        map[string]*pullState   // by agent ID
-	advancePulls map[string]*advancePull // by agent ID
-	moves        []*protection.Move      // oldest first
-	copies       serviceStandbys
+	pulls        map[string]*pullState // by agent ID
 	usage        quotaUsage
 	layers       map[string]*layer // by ID
-	placed       locations[*Instance]
-	placedLayers locations[*layer]
+	placed       instance.Locations[*Instance]
+	placedLayers instance.Locations[*layer]
 	scope        scope
 	autoscaler   autoscaler
 	rebalancer   rebalancer
@@ -138,7 +136,15 @@ type convergence struct {
 	neverHealthy  bool            // see updateNeverHealthy
 
 	since    time.Time                    // when the service began to wait for offers
-	wants    map[want]bool                // the offers that the service is waiting for
+	wants    map[driver.Want]bool         // the offers that the service is waiting for
 	refusals map[string]placement.Refusal // why each agent's offer was unsuitable, by agent ID
 	madeRoom time.Time                    // when an unhealthy instance was last killed
+}
+
+// setKey sets a key of a map, which it allocates if necessary.
+func setKey[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
 }

@@ -3,7 +3,8 @@ package services
 import (
 	"time"
 
-	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/instance"
+	"muster/node/frameworks/placement"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
@@ -36,8 +37,10 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 	if i == nil {
 		// The task was replaced while its agent was unreachable, or its service was deleted.
-		s.releases.handleStatus(status)
-		s.mover.pollLeftBehind(status)
+		s.storage.HandleStrayStatus(status)
+		if sv := s.services[placement.ServiceOf(task)]; sv != nil && status.GetState().Terminal() {
+			sv.forgetLeftBehind(task)
+		}
 		if alive(status.GetState()) {
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		} else if status.GetState().Terminal() {
@@ -50,9 +53,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 
 // updateInstance applies a status to its instance.
 func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
-	if i.ConfirmVolumes(status) {
-		u.storeInstance(i)
-	}
+	u.volume.ObserveStatus(i, status)
 	u.keepVolumesForRetry(i, status)
 	u.recordGroupVolumes(i, status)
 	if u.recordExit(i, status) {
@@ -107,6 +108,7 @@ func (u updater) resume(i *Instance) {
 	i.Resume()
 	u.index(i)
 	u.storeInstance(i)
+	u.volume.ObserveAlive(i)
 	// The leader is about to kill the task, so the instance must not count towards the minimum of ready instances.
 	if i.KillPending {
 		i.KillPending = false
@@ -120,11 +122,11 @@ func (u updater) handleDormantStatus(i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	switch {
 	case !i.Resident():
-	case i.NeverRan(status):
-		u.releases.wipe(u.Service, i)
+	case u.volume.NeverRan(i, status):
+		u.volume.ObserveNeverCreated(i)
 	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR,
 		state == mesos.TaskState_TASK_UNKNOWN && u.successorOf(i) != "": // its agent has no record, as after maintenance
-		u.backups.abandon(u.Service, i)
+		u.abandon(i)
 	default:
 		missing := state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
 		if missing != i.AgentMissing {
@@ -233,13 +235,12 @@ func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 		u.store()
 	}
 	switch {
-	case offerWasGone && i.NeverRan(status): // the leader dropped the whole call, so nothing is reserved
-		u.deleteInstance(i)
-		u.keepIndex(i)
-	case i.Wipe, i.NeverRan(status):
-		u.releases.wipe(u.Service, i)
+	case offerWasGone && u.volume.NeverRan(i, status): // the leader dropped the whole call, so nothing is reserved
+		u.volume.ObserveNeverReserved(i)
+	case u.volume.NeverRan(i, status):
+		u.volume.ObserveNeverCreated(i)
 	case i.Resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
-		u.backups.abandon(u.Service, i)
+		u.abandon(i)
 	case i.Phase() == instance.Stopping || u.global != nil:
 		defer u.batchChanges(u.now)()
 		u.suspend(i)

@@ -67,17 +67,14 @@ func instanceKey(i *Instance) string {
 func (s *state) write(key string, v any) { s.driver.Write(key, v) }
 
 func (s *state) storeInstance(i *Instance) {
-	s.write(instanceKey(i), i)
+	sv := s.services[i.Service]
+	s.write(instanceKey(i), sv.volume.InstanceRecord(i))
 	if s.tasks[i.Task] == i {
-		s.services[i.Service].locate(i)
+		sv.locate(i)
 	}
 }
 
 func (sv *Service) store() {
-	if sv.volume != nil {
-		sv.write(trackedKeys+sv.id, sv.volume.volumeRecord)
-		return
-	}
 	if sv.placeholder != nil && sv.App == sv.placeholder {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 // The service may be missing only because its entry is unreadable, so its other entries must not be deleted.
@@ -20,7 +20,7 @@ func TestEntriesWithoutAServiceAreReportedAndKept(t *testing.T) {
 	} {
 		w := moveWorld{newWorld(t)}
 		w.entries[key] = []byte(value)
-		if got := w.steps("lead", "problems"); !strings.Contains(got, errNoService.Error()) || w.entries[key] == nil {
+		if got := w.steps("lead", "problems"); !strings.Contains(got, storage.ErrNoService.Error()) || w.entries[key] == nil {
 			t.Errorf("%s is stored as %s, after\n%s", key, w.entries[key], got)
 		}
 	}
@@ -28,9 +28,9 @@ func TestEntriesWithoutAServiceAreReportedAndKept(t *testing.T) {
 
 func TestStoredMoveCannotClaimVolumesThatAreInUse(t *testing.T) {
 	w := newMoveWorld(t)
-	inUse := w.s.services["/db"].residentAt(0)
-	w.s.write(moveKeys+"m", protection.Move{ID: "m", Service: "/db", Phase: protection.Switched, Secondary: inUse})
-	if got := w.steps("lead", "problems"); !strings.Contains(got, "have another record") || len(w.s.Moves()) > 0 {
-		t.Errorf("got the moves %+v, after\n%s", w.s.Moves(), got)
+	inUse := w.s.services["/db"].volume.InstanceAt(0)
+	w.s.write(moveKeys+"m", map[string]any{"id": "m", "service": "/db", "phase": storage.Switched, "standby": inUse})
+	if got := w.steps("lead", "problems"); !strings.Contains(got, "have another record") || len(w.s.Storage().Moves()) > 0 {
+		t.Errorf("got the moves %+v, after\n%s", w.s.Storage().Moves(), got)
 	}
 }

@@ -8,7 +8,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/storage"
 )
 
 // A recovered state can have a service that was renamed or replaced since. Its successor still runs on the same group
@@ -57,8 +58,7 @@ func (rec *recoverer) writersOn(n *placement.Node, group, name string) (ids []st
 		}
 
 		// The volume may have moved there since. A confined node could claim that in order to stop any service.
-		v := rec.volumeIndex.tracked[GroupVolumeID(group, name)]
-		movable := mounts[at].Shared || (v != nil && v.bindsUsers())
+		movable := mounts[at].Shared || rec.storage.SharesOneCopy(storage.GroupVolumeID(group, name))
 		mayHaveMoved := movable && (!n.Confined() || placement.Matcher(sv.Active.FollowingVolumes(true))(n))
 		if mayHaveMoved || slices.ContainsFunc(sv.sortedInstances(), func(i *Instance) bool { return i.Host == n.Host }) {
 			ids = append(ids, id)
@@ -82,14 +82,15 @@ func (rec *recoverer) endHold(service string) {
 	rec.write(recoveryKey, rec.current)
 }
 
-func (rec *recoverer) describeSuperseded() (out []Difference) {
+func (rec *recoverer) describeSuperseded() (out []recovery.Difference) {
 	for _, id := range slices.Sorted(maps.Keys(rec.current.Superseded)) {
 		next := rec.current.Superseded[id]
-		d := NewDifference(Superseded, id, "%s waits for confirmation to start: it was not running, and may have been "+
-			"replaced by %s, which was writing to the same volume on %s", id, next.Service, next.Host)
+		d := recovery.NewDifference(recovery.Superseded, id,
+			"%s waits for confirmation to start: it was not running, and may have been "+
+				"replaced by %s, which was writing to the same volume on %s", id, next.Service, next.Host)
 		d.Remedy = "if it was replaced, run `muster compose up --remove-orphans` with the current file, or " +
 			"`muster service rm " + id + "`"
-		d.Confirm, d.confirm = "start it, even if the other service is running", func(time.Time) error {
+		d.Confirm, d.OnConfirm = "start it, even if the other service is running", func(time.Time) error {
 			rec.endHold(id)
 			return nil
 		}

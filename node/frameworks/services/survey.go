@@ -1,13 +1,12 @@
 package services
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/mesos"
 )
 
@@ -38,7 +37,7 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 	s.recoverer.stopAwaiting(inventory.Peer)
 	r.Surveyed[inventory.Peer] = true
 	s.write(surveyKeys+inventory.Peer, recovery.Node{Reported: true})
-	gone := s.goneAgents()[inventory.Node.Agent]
+	gone := s.agentTable.Gone()[inventory.Node.Agent]
 	if !gone {
 		s.recoverer.holdSuperseded(inventory)
 	}
@@ -48,12 +47,6 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 			reported.Tasks, reported.Running, reported.Index = nil, false, instance.NoIndex
 		}
 		f := r.NewSighting(inventory, reported)
-		if sv, c := s.standbyByID(f.ID()); c != nil {
-			if f.Unused {
-				continue // it is still a standby copy
-			}
-			s.standbys.forget(sv, c)
-		}
 		if reported.Running && reported.Framework != r.Framework {
 			f.Dormant = true
 			if !slices.Contains(r.OtherFrameworks, reported.Framework) {
@@ -62,6 +55,8 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 			}
 		}
 		if own := s.tasks[f.Task]; own != nil && len(reported.Tasks) > 0 {
+			r.Running[own.Task] = true
+			s.pollTasks(now, own) // the first reconciliation may have preceded its node
 			s.recoverer.expectResult(own)
 			if s.services[own.Service].ranOtherImage(own, reported.Images) {
 				f.Images, f.CheckImages = reported.Images, true
@@ -78,20 +73,13 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 	}
 }
 
-// recordSighting stores a new sighting, and corrects the records that it disproves.
+// recordSighting stores a new sighting, and has the catalog correct the records that it disproves.
 func (s *Scheduler) recordSighting(now time.Time, f *recovery.Sighting) {
-	own, wiping := s.instance(f.ID()), cmp.Or(s.releases.byID[f.ID()], &release{})
-	if own != nil && f.ExpectedGeneration() > own.ExpectedGeneration() { // its copies may have followed other volumes
-		s.standbys.retain(s.services[own.Service].copies.bySource()[own.ID()]...)
+	if !f.Resident() {
+		s.recoverer.storeSighting(f)
+	} else if stored := s.storage.ObserveSighting(f); !stored {
+		return
 	}
-	switch s.recoverer.current.Compare(f, own, wiping.Instance) {
-	case recovery.CancelWipe:
-		s.releases.finish(wiping)
-	case recovery.ChangeAgent:
-		own.Agent = f.Agent
-		s.services[own.Service].suspend(own)
-	}
-	s.recoverer.storeSighting(f)
 	s.pollTasks(now, f.Instance)
 }
 

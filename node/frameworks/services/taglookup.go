@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/tasklabel"
@@ -18,8 +19,9 @@ const unknownDigest = "the digest of the running image is unknown; `muster servi
 // images resolves tags and pulls images for the services.
 type images struct {
 	*state
-	pulling bool // see EnablePulls
-	pinning bool // see EnablePins
+	advancePulls map[string]map[string]*advancePull // by the ID of a service or a group volume, and by agent ID
+	pulling      bool                               // see EnablePulls
+	pinning      bool                               // see EnablePins
 }
 
 // TagLookup is a request to resolve a tag. The caller of TakeOutput executes it and calls FinishTagLookup.
@@ -63,7 +65,7 @@ func (im *images) startTagLookups(sv *Service, a *definition.App) {
 			preferCached := slices.Contains(m.CachedTags, name)
 			hostsOnly := preferCached && keepsImages(a) && !im.policy.IsPushed(name)
 			l := &TagLookup{tags[name], im.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
-			if hostsOnly && len(l.Peers) < max(1, len(sv.placed.onAgent)) { // any digest could change a node's image
+			if hostsOnly && len(l.Peers) < max(1, len(sv.placed.OnAgent)) { // any digest could change a node's image
 				sv.storePin(a, tasklabel.ImagePin{Name: name, Reason: unknownDigest})
 				continue
 			}
@@ -77,16 +79,16 @@ func (im *images) startTagLookups(sv *Service, a *definition.App) {
 // credentials for its image registry. Nodes with instances come first. A confined node must not choose the image of
 // other nodes.
 func (im *images) chooseResolvers(sv *Service, a *definition.App, hostsOnly bool) []string {
-	im.refreshAgents()
+	im.agentTable.Refresh()
 	matches := placement.Matcher(a)
 	var peers []string
 	for _, hasInstance := range []bool{true, false} {
-		for _, agent := range im.agentTable.source {
-			m, peer := im.agentTable.byID[agent.GetInfo().GetId().GetValue()], agent.GetPeerId()
+		for _, agent := range im.agentTable.Source {
+			m, peer := im.agentTable.ByID[agent.GetInfo().GetId().GetValue()], agent.GetPeerId()
 			switch {
 			case len(peers) == maxResolvers, hostsOnly && !hasInstance:
 				return peers
-			case m.state != agentActive || (sv.placed.onAgent[m.Agent] != nil) != hasInstance:
+			case m.State != agents.Active || (sv.placed.OnAgent[m.Agent] != nil) != hasInstance:
 			case im.policy.IsConfined(peer):
 			case matches(m.Node):
 				peers = append(peers, peer)

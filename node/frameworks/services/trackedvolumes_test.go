@@ -9,7 +9,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 const anyResources = " cpus:4;mem:4096;disk:1000;ports:[31000-31010]"
@@ -50,47 +51,47 @@ func (w groupWorld) runOn(host string) {
 // arrange answers the due requests. edit changes each report, and may be nil.
 func (w groupWorld) arrange(edit func(*protection.ArrangementReport)) {
 	for range 2 { // the first responses make further requests due
-		for _, a := range w.s.Arrangements(w.now) {
+		for _, a := range w.s.Storage().Arrangements(w.now) {
 			r := protection.ArrangementReport{Arrangement: a, Generation: max(a.Copy.Generation, 1)}
 			if edit != nil {
 				edit(&r)
 			}
-			w.s.FinishArrangement(w.now, r)
+			w.s.Storage().FinishArrangement(w.now, r)
 		}
 	}
 }
 
 func (w groupWorld) startMove(authorize func(string) error) error {
-	r := MoveRequest{Kind: protection.Relocation, Service: "/shop/web", Agent: "agent-b", Authorize: authorize}
-	_, err := w.s.StartMove(w.now, r, w.machines("a", "b"))
+	r := storage.MoveRequest{Kind: storage.Relocation, Service: "/shop/web", Agent: "agent-b", Authorize: authorize}
+	_, err := w.s.Storage().StartMove(w.now, r, w.machines("a", "b"))
 	w.arrange(nil)
 	return err
 }
 
-func (w groupWorld) reportOn(n int, o protection.MoveOutcome) {
+func (w groupWorld) reportOn(n int, o storage.MoveOutcome) {
 	w.t.Helper()
-	m := w.s.Moves()[n]
-	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
+	m := w.s.Storage().Moves()[n]
+	w.must(w.s.Storage().ReportMove(w.now, storage.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
 	w.s.Tick(w.now)
 }
 
 func (w groupWorld) wantPhases(want ...string) {
 	w.t.Helper()
 	var got []string
-	for _, m := range w.s.Moves() {
+	for _, m := range w.s.Storage().Moves() {
 		got = append(got, m.Phase)
 	}
 	if !slices.Equal(got, want) {
-		w.t.Fatalf("got the phases %q, want %q: %+v", got, want, w.s.Moves())
+		w.t.Fatalf("got the phases %q, want %q: %+v", got, want, w.s.Storage().Moves())
 	}
 }
 
 func (w groupWorld) finishMove() {
 	w.must(w.startMove(nil))
-	w.reportOn(0, protection.Copied)
+	w.reportOn(0, storage.Copied)
 	w.steps("is shop_web#1 KILLED")
-	w.reportOn(0, protection.Finalized)
-	w.wantPhases(protection.Switched)
+	w.reportOn(0, storage.Finalized)
+	w.wantPhases(storage.Switched)
 }
 
 func TestComposeConstraintOfStoredServiceIsDeletedWithoutARestart(t *testing.T) {
@@ -114,15 +115,15 @@ func TestMoveTakesTheOtherVolumesOfAllUsersAndSwitchesThemTogether(t *testing.T)
 	denied := errors.New("denied")
 	w.wantRefusal(w.startMove(func(id string) error { return map[string]error{"/shop/@index": denied}[id] }), "denied")
 	w.must(w.startMove(nil))
-	w.wantPhases(protection.Copying, protection.Copying)
-	w.reportOn(0, protection.Copied)
-	w.wantPhases(protection.Ready, protection.Copying)
-	w.reportOn(1, protection.Copied)
+	w.wantPhases(storage.Copying, storage.Copying)
+	w.reportOn(0, storage.Copied)
+	w.wantPhases(storage.Ready, storage.Copying)
+	w.reportOn(1, storage.Copied)
 	w.steps("is shop_web#1 shop_indexer#2 KILLED")
-	w.reportOn(0, protection.Finalized)
-	w.wantPhases(protection.Sealed, protection.Finalizing)
-	w.reportOn(1, protection.Finalized)
-	w.wantPhases(protection.Switched, protection.Switched)
+	w.reportOn(0, storage.Finalized)
+	w.wantPhases(storage.Sealed, storage.Finalizing)
+	w.reportOn(1, storage.Finalized)
+	w.wantPhases(storage.Switched, storage.Switched)
 }
 
 func TestMoveFailsIfANewUserTiesItToAnotherVolume(t *testing.T) {
@@ -131,8 +132,8 @@ func TestMoveFailsIfANewUserTiesItToAnotherVolume(t *testing.T) {
 		w.must(w.startMove(nil))
 		w.steps(userOf("indexer", fields, "files", "index"))
 		w.runOn("a")
-		w.reportOn(0, protection.Copied)
-		if w.wantPhases(protection.Failed); !strings.Contains(w.move().Error, "/shop/@index") {
+		w.reportOn(0, storage.Copied)
+		if w.wantPhases(storage.Failed); !strings.Contains(w.move().Error, "/shop/@index") {
 			t.Errorf("got the error %q", w.move().Error)
 		}
 	}
@@ -142,10 +143,10 @@ func TestMoveDoesNotSwitchAwayFromAVolumeThatWasMountedDuringTheLastPass(t *test
 	w := newGroupWorld(t)
 	w.deploy("indexer", "index")
 	w.must(w.startMove(nil))
-	w.reportOn(0, protection.Copied)
+	w.reportOn(0, storage.Copied)
 	w.steps("is shop_web#1 KILLED", userOf("indexer", "", "files", "index"))
-	w.reportOn(0, protection.Finalized)
-	w.wantPhases(protection.Failed)
+	w.reportOn(0, storage.Finalized)
+	w.wantPhases(storage.Failed)
 }
 
 func TestUserOfVolumesOnDifferentNodesWaits(t *testing.T) {
@@ -166,8 +167,8 @@ func TestMoveWaitsForARunningJob(t *testing.T) {
 	job := &definition.App{ID: "/shop/report", Container: w.s.App("/shop/web").Container}
 	w.policy.GroupVolumes.SetJobs(map[string]placement.JobVolumes{"j": {App: job, Running: []string{"agent-a"}}}, false)
 	w.must(w.startMove(nil))
-	w.reportOn(0, protection.Copied)
-	w.wantPhases(protection.Ready)
+	w.reportOn(0, storage.Copied)
+	w.wantPhases(storage.Ready)
 }
 
 func TestVolumeInAMountedDirectoryDoesNotMove(t *testing.T) {
@@ -212,5 +213,5 @@ func TestRetainedCopyIsNotRecalled(t *testing.T) {
 	w := newGroupWorld(t)
 	w.finishMove()
 	w.arrange(nil)
-	w.wantRefusal(w.s.RecallCopy(w.now, w.copyOn("a"), "c", 1), "in use")
+	w.wantRefusal(w.s.Storage().RecallCopy(w.now, w.copyOn("a"), "c", 1), "in use")
 }

@@ -4,8 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/agents"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 	"muster/offers/extension/composelabel"
 )
 
@@ -151,7 +152,7 @@ func (u updater) proveInstances() {
 		}
 		if !u.confirmedReady(i) { // a crash would go unnoticed, and no event announces that a node responds again
 			i.ReadySince = time.Time{}
-			u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
+			u.recheck = driver.Earliest(u.recheck, u.now.Add(agents.PollInterval))
 			continue
 		}
 

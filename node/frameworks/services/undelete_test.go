@@ -11,15 +11,15 @@ import (
 
 // deleteAndUndelete deletes /db. It returns the instance's ID, and its agent as it registers after an undelete.
 func (w moveWorld) deleteAndUndelete() (string, []placement.Machine) {
-	v := w.s.Volumes(nil)[0]
+	v := w.s.Storage().Volumes(nil)[0]
 	w.steps("stop /db force", "is db#1 KILLED")
-	w.s.CancelWipe(w.now, v.Instance)
+	w.s.Storage().CancelWipe(w.now, v.Instance)
 	destroyed := generation.ForDestroy(w.reserved[v.Agent].PersistentVolumes().Proto(), generation.First)
 	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &v.Agent}, Hostname: &v.Host}
 	m := placement.MachineOf(info, generation.ForUndelete(generation.WithIndex(destroyed, 0)[0]))
 	histories := placement.Histories{v.Role + "/" + v.Volumes[0].ID: {Generation: new(generation.First)}}
 	machines := []placement.Machine{m.WithHistories(histories)}
-	w.s.RecordUndeleted(v.Instance, machines)
+	w.s.Storage().RecordUndeleted(v.Instance, machines)
 	return v.Instance, machines
 }
 
@@ -37,7 +37,7 @@ func TestNewServiceWaitsForItsUndeletedVolume(t *testing.T) {
 			t.Fatalf("registered %t: the service starts empty:\n%s", registered, got)
 		}
 		w.wantLaunch("a", 1)
-		if got := w.s.Volumes(nil); len(got) != 1 || got[0].Instance != id || w.entries[undeletedKeys+id] != nil {
+		if got := w.s.Storage().Volumes(nil); len(got) != 1 || got[0].Instance != id || w.entries[undeletedKeys+id] != nil {
 			t.Errorf("registered %t: got the volumes %+v, want only %s, and no record of it", registered, got, id)
 		}
 	}
@@ -49,15 +49,18 @@ func TestNewServiceIgnoresOutdatedUndelete(t *testing.T) {
 		id, machines := w.deleteAndUndelete()
 		switch cause {
 		case "wipe":
-			w.must(w.s.WipeVolumes(w.now, id, machines))
-			w.s.releases.finish(w.s.releases.byID[id])
+			w.must(w.s.Storage().WipeVolumes(w.now, id, machines))
+			w.steps("offer a"+moveResources, "offer a"+moveResources, "wait 61s", "offer a"+moveResources)
+			if !w.s.Storage().Idle() {
+				t.Fatal("the wipe has not finished")
+			}
 		case "recovery":
 			w.recoverState()
 		default:
 			w.cluster.Unoffered = func() []placement.Machine { return []placement.Machine{w.machine("a", moveResources)} }
 		}
 		if w.steps("lead", recreateDatabase); w.s.App("/db") == nil || w.s.instance(id) != nil {
-			t.Errorf("%s: got the volumes %+v, want a service without any", cause, w.s.Volumes(nil))
+			t.Errorf("%s: got the volumes %+v, want a service without any", cause, w.s.Storage().Volumes(nil))
 		}
 	}
 }

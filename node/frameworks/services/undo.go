@@ -8,7 +8,7 @@ import (
 	"muster/node/frameworks/definition"
 )
 
-// Deployment returns a copy of a running deployment, or ErrUnknown.
+// Deployment returns a copy of a running deployment, or definition.ErrUnknown.
 func (s *Scheduler) Deployment(id string) (Deployment, error) {
 	d, err := s.findDeployment(id)
 	if err != nil {
@@ -20,7 +20,7 @@ func (s *Scheduler) Deployment(id string) (Deployment, error) {
 func (s *Scheduler) findDeployment(id string) (*Deployment, error) {
 	at := slices.IndexFunc(s.deployments, func(d *Deployment) bool { return d.ID == id })
 	if at < 0 {
-		return nil, fmt.Errorf("DeploymentPlan %s %w", id, ErrUnknown)
+		return nil, fmt.Errorf("DeploymentPlan %s %w", id, definition.ErrUnknown)
 	}
 	return s.deployments[at], nil
 }

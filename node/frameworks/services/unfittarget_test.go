@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/fitness"
 	"muster/offers/extension/nodearch"
 	"muster/offers/mesos"
@@ -42,7 +42,7 @@ func TestGroupVolumeDoesNotMoveWhereItsUserCannotRun(t *testing.T) {
 	w.runOnA()
 
 	machines := []placement.Machine{w.machineWith("b_1", nodearch.Attributes("arm64")...), w.machineWith("a")}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: filesID}, machines)
+	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Relocation, Service: filesID}, machines)
 	if err == nil || !strings.Contains(err.Error(), "amd64") {
 		t.Errorf("got %v, want an error that names the image's architecture", err)
 	}
@@ -55,7 +55,7 @@ func TestRecoveryAvoidsAStandbyNodeWithoutANetwork(t *testing.T) {
 	w.finishPass()
 
 	machines := []placement.Machine{w.machineWith("b", fitness.Attribute("no veth")), w.machineWith("c")}
-	m, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Recovery, Service: "/db", Unavailable: w.copyOn("a")}, machines)
+	m, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{Kind: storage.Recovery, Service: "/db", Unavailable: w.copyOn("a")}, machines)
 	if err != nil || m.Host != "c" {
 		t.Errorf("got the target %q and the error %v, want c", m.Host, err)
 	}

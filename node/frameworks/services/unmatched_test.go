@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 )
 
 func TestAdoptedGlobalTaskRunsOnUnmatchedNodeUntilResolved(t *testing.T) {
@@ -16,7 +16,7 @@ func TestAdoptedGlobalTaskRunsOnUnmatchedNodeUntilResolved(t *testing.T) {
 	}
 	for name, resolve := range map[string]func(moveWorld){
 		"discarded": func(w moveWorld) {
-			_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(UnmatchedNode, "/till"), false, nil)
+			_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(recovery.UnmatchedNode, "/till"), false, nil)
 			w.must(err)
 		},
 		"excluded after a match": func(w moveWorld) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 )
 
 // This file decides which reachable instances are replaced, in every mode. disruption.go decides when they may stop.
@@ -33,7 +33,7 @@ func (sv *Service) reasonToReplace(i *Instance) reason {
 	case i.Failing && i.Unreachable.IsZero():
 		return unhealthy
 	case i.Evacuation == driver.Drain, i.MoveTo != "", sv.leavesFailedDisk(i),
-		i.Evacuation == driver.Maintenance && !i.Resident() && sv.agentOfCopy(i) != i.Agent:
+		i.Evacuation == driver.Maintenance && !i.Resident() && sv.volume.AgentOfCopy(i) != i.Agent:
 		return leaving
 	}
 	return noReason

@@ -1,113 +1,14 @@
 package services
 
 import (
-	"fmt"
 	"path"
 	"slices"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/protection"
 )
 
-// This file keeps services and jobs on the nodes of their group volumes.
-
-func (sv *Service) wakeUsers() {
-	for _, u := range sv.users() {
-		if u.service != nil {
-			sv.changed[u.service.id] = true
-			delete(sv.starting, u.service.id) // discards the refusals, and revives the offers
-		}
-	}
-}
-
-func (u updater) publishHome(search string) {
-	if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(search, &u.recoverer))) {
-		u.wakeUsers()
-	}
-}
-
-// home tells the schedulers where the volume's users may run. search is the result of describeSearch.
-func (sv *Service) home(search string, rec *recoverer) placement.VolumeHome {
-	v := sv.volume
-	h := placement.VolumeHome{ID: sv.id, Path: GroupVolumePath(sv.id), PerNode: v.PerNode, Owner: v.owner}
-	h.Unplaced = sv.isUnplaced()
-	switch {
-	case search != "":
-		h.Wait = "is new: " + search
-	case len(sv.Instances) == 0 && sv.volumeIndex.jobsVersion == 0:
-		h.Wait = "is new: the leader is loading the jobs"
-	case len(sv.Instances) == 0 && slices.ContainsFunc(sv.moves, isActive):
-		h.Wait = "is being restored"
-	case len(sv.Instances) > 0 && v.search.running():
-		h.Wait = searchesNodes
-	}
-	for _, i := range sv.sortedInstances() {
-		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
-			Wait: sv.whyUnusable(i), Drained: sv.agentTable.byID[i.Agent].state == agentDraining}
-		if why := rec.recoveryHold(sv, i.Index); why != "" {
-			c.Wait = "may be outdated, because " + why
-		}
-		if m := sv.activeMove(i.Index); m != nil && sv.allHaveReached(m, protection.Ready) {
-			c.JobsWait = "is about to be moved or restored"
-		}
-		if h.Copies = append(h.Copies, c); sv.heldForMove(i.Index) {
-			setKey(&h.Vacate, i.Agent, true)
-		}
-	}
-	for _, m := range sv.moves {
-		if i := m.Secondary; i != nil && len(sv.placed.onAgent[i.Agent]) == 0 {
-			setKey(&h.Unused, i.Agent, true)
-			if a := v.arrangements[i.ID()]; !m.Active() && i.KillPending && (a == nil || !a.done) {
-				setKey(&h.Vacate, i.Agent, true)
-			}
-		}
-	}
-	for _, a := range sv.occupiedCopies() {
-		setKey(&h.Vacate, a.Copy.Agent, true)
-	}
-	return h
-}
-
-const awaitsFirstRestore = "has backups but no data: see `muster status`"
-
-// whyUnusable completes the sentence "the volume ..." if no task may start on a live copy, and otherwise returns "".
-func (sv *Service) whyUnusable(i *Instance) string {
-	switch a := sv.volume.arrangements[i.ID()]; {
-	case sv.heldForMove(i.Index) || i.Lost && sv.activeMove(i.Index) != nil:
-		return "is being moved or restored"
-	case i.Agent == instance.UnknownAgent:
-		return awaitsFirstRestore
-	case i.Lost:
-		return "was lost with " + i.Host + ": see `muster status`"
-	case i.Provisional:
-		return ""
-	case a != nil && a.problem != "" && !a.done:
-		return fmt.Sprintf("is unavailable on %s: %s", i.Host, a.problem)
-	case a == nil || !a.done || sv.volume.unused:
-		return "is on " + i.Host + ", which has not confirmed that yet"
-	}
-	return ""
-}
-
-// loadHomes publishes the tracked volumes of a new leader. No task starts on them until their nodes have confirmed
-// them.
-func (s *Scheduler) loadHomes() {
-	homes := map[string]map[string]placement.VolumeHome{}
-	for _, sv := range s.volumeIndex.tracked {
-		sv.defineVolume()
-		ofGroup := homes[sv.volume.Group]
-		setKey(&ofGroup, sv.volume.Name, sv.home(s.backups.describeSearch(sv), &s.recoverer))
-		homes[sv.volume.Group] = ofGroup
-	}
-	s.policy.GroupVolumes.LoadHomes(homes)
-}
-
-func (s *state) homesOf(service string) placement.VolumeHomes {
-	homes, _ := s.policy.GroupVolumes.Homes(path.Dir(service)) // New has loaded them
-	return homes
-}
+// This file keeps a service on the nodes of its group volumes.
 
 // withoutComposePin returns a requested definition as the cluster stores it. See definition.App.FollowingVolumes.
 func (s *state) withoutComposePin(next *definition.App) *definition.App {
@@ -115,19 +16,19 @@ func (s *state) withoutComposePin(next *definition.App) *definition.App {
 		return next
 	}
 	mounts := next.GroupMounts()
-	if sv := s.services[next.ID]; sv != nil && networkOwner(next) != "" {
-		mounts = withMounts(mounts, sv.groupMounts())
+	if sv := s.services[next.ID]; sv != nil {
+		mounts = sv.volume.MountsFor(next)
 	}
-	return next.FollowingVolumes(s.homesOf(next.ID).Locates(mounts)).KeepingVolumeNode(s.App(next.ID))
+	return next.FollowingVolumes(s.storage.Homes(next.ID).Locates(mounts)).KeepingVolumeNode(s.App(next.ID))
 }
 
 // followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts
 // nothing.
 func (sv *Service) followVolumes() {
-	if len(sv.groupMounts()) == 0 {
+	if len(sv.volume.GroupMounts()) == 0 {
 		return
 	}
-	tracked := sv.homesOf(sv.id).Locates(sv.mounts)
+	tracked := sv.storage.Homes(sv.id).Locates(sv.volume.GroupMounts())
 	latest, active := sv.App.FollowingVolumes(tracked), sv.Active.FollowingVolumes(tracked)
 	if latest == sv.App && active == sv.Active {
 		return
@@ -139,30 +40,18 @@ func (sv *Service) followVolumes() {
 	sv.store()
 }
 
-// volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or
-// nil if it has none. resident tells that the instance has its persistent volumes there.
+// volumeExclusion returns a function that tells why the group volumes keep a service from starting on an agent, or nil
+// if it has none. resident tells that the instance has its persistent volumes there.
 func (sv *Service) volumeExclusion(a *definition.App, resident bool) func(agent string) string {
-	tracked := sv.trackedVolumes()
-	if len(tracked) == 0 {
+	exclude := sv.volume.Exclusion(a, resident)
+	if exclude == nil {
 		return nil
 	}
-	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident, Own: sv.ownCopies()}
-	homes, single := sv.homesOf(sv.id), a.IsSingleWriter()
 	return func(agent string) string {
-		n := sv.agents[agent]
-		if n == nil {
-			return ""
+		if n := sv.agents[agent]; n != nil {
+			return exclude(n)
 		}
-		if single && slices.ContainsFunc(sv.placed.onAgent[agent], func(i *Instance) bool { return !i.Dormant }) {
-			return "its previous task may still be writing to the volume"
-		}
-		why := homes.Exclusion(user, n)
-		for _, v := range tracked {
-			if why == "" && v.awaitsBackupOn(n.Host) {
-				why = "the volume " + GroupVolumePath(v.id) + " " + awaitsFirstRestore
-			}
-		}
-		return why
+		return ""
 	}
 }
 
@@ -175,7 +64,7 @@ func (p placer) refuseForVolumes(a *definition.App, resident bool, n *placement.
 	}
 	why := exclude(n.Agent)
 	if why == "" {
-		why = p.placeVolumes(n.Agent)
+		why = p.volume.PlaceGroupVolumes(n.Agent)
 	}
 	if why == "" {
 		why = p.volumeExclusion(a, resident)(n.Agent) // its other users may have needed another node
@@ -185,7 +74,7 @@ func (p placer) refuseForVolumes(a *definition.App, resident bool, n *placement.
 
 // volumeObstacle returns why a definition could not start where its group volumes are, or nil.
 func (sv *Service) volumeObstacle(a *definition.App) *placement.Obstacle {
-	homes := sv.homesOf(sv.id)
+	homes := sv.storage.Homes(sv.id)
 	if found := homes.Obstacle(a, path.Dir(sv.id)); found != nil {
 		return found
 	}
@@ -198,5 +87,30 @@ func (sv *Service) volumeObstacle(a *definition.App) *placement.Obstacle {
 // awaitsWriter reports whether an unreachable task must confirm its end. If its node returned, its successor would
 // otherwise start there while it is still writing.
 func (u updater) awaitsWriter(i *Instance) bool {
-	return !i.Spare && !i.Resident() && u.Active.IsSingleWriter() && u.agentOfCopy(i) == i.Agent
+	return !i.Spare && !i.Resident() && u.Active.IsSingleWriter() && u.volume.AgentOfCopy(i) == i.Agent
+}
+
+// placeOnOwnCopies starts tasks on the copies of their predecessors. It returns the slots that have no such copy.
+func (p placer) placeOnOwnCopies(r *placement.Request, slots []*slot) (rest []*slot, err error) {
+	matches := placement.Matcher(r.App)
+	for _, sl := range slots {
+		var last *Instance
+		var agent string
+		if len(sl.all) > 0 {
+			last = slices.MaxFunc(sl.all, func(a, b *Instance) int { return a.Staged.Compare(b.Staged) })
+			agent = p.volume.AgentOfCopy(last)
+		}
+
+		m, known := p.agentTable.ByID[agent]
+		if agent == "" || (known && !matches(m.Node)) { // a constraint selects another copy
+			rest = append(rest, sl)
+		} else if o := p.offerOn(agent, r); o != nil {
+			if err := p.launchOn(r, o, sl); err != nil {
+				return nil, err
+			}
+		} else if _, explained := p.refusals[agent]; !explained {
+			p.refuse(p.now, agent, last.Host, "an instance has its data in a group volume there, and waits for that node")
+		}
+	}
+	return rest, nil
 }

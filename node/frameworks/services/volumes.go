@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"muster/node/frameworks/agents"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
 
@@ -55,24 +54,27 @@ func (sv *Service) hadVolumeSize(path string, size float64) bool {
 // keepVolumesForRetry makes a Compose instance reuse its new volumes after a failed launch, if no other node is left to
 // try. The launch has created directories in them, so every attempt would otherwise add a volume to the trash.
 func (u updater) keepVolumesForRetry(i *Instance, status *mesos.TaskStatus) {
-	if !optionsOf(u.Active).KeepEmptyVolumes || status.GetState() != mesos.TaskState_TASK_FAILED || !i.NeverRan(status) {
+	if !optionsOf(u.Active).KeepEmptyVolumes || status.GetState() != mesos.TaskState_TASK_FAILED ||
+		!u.volume.NeverRan(i, status) {
 		return
 	}
-	u.refreshAgents()
+	u.agentTable.Refresh()
 	matches := u.launchMatcher(u.Active)
-	i.Provisional = !u.Active.IsGlobal() && slices.ContainsFunc(u.agentTable.list(), func(m member) bool {
+	mayRetryElsewhere := !u.Active.IsGlobal() && slices.ContainsFunc(u.agentTable.List(), func(m agents.Member) bool {
 		_, tried := u.failures[m.Agent]
-		return m.Agent != i.Agent && !tried && m.state == agentActive && matches(m.Node)
+		return m.Agent != i.Agent && !tried && m.State == agents.Active && matches(m.Node)
 	})
-	u.storeInstance(i)
+	if !mayRetryElsewhere {
+		u.volume.Keep(i)
+	}
 }
 
 // refuseVolume records why an instance with volumes has not been restarted on its agent. A zero refusal stands for the
 // generic reason that the volumes have not been offered. The generic reason overwrites a more specific one only if the
 // agent is missing.
 func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal) {
-	if r.Reason == "" && i.Lost {
-		r.Reason, r.Text = placement.NoReservation, sv.describeLoss(i)
+	if r.Reason == "" && sv.isLost(i) {
+		r.Reason, r.Text = placement.NoReservation, sv.volume.DescribeLoss(i)
 	}
 	if r.Reason == "" {
 		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.AgentMissing {
@@ -87,23 +89,4 @@ func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal)
 	}
 	r.Agent, r.Host, r.Time = i.Agent, i.Host, now
 	sv.refusals[i.Agent] = r
-}
-
-func addGenerationLabel(labels map[string]string, previous *Instance) {
-	labels[generation.Label] = strconv.FormatUint(generation.Resumed(previous.ExpectedGeneration()), 10)
-}
-
-// fenceVolumes records that a stopped instance is about to leave its volumes.
-func (mv *mover) fenceVolumes(i *Instance) {
-	i.Generation = generation.Fenced(i.ExpectedGeneration())
-	mv.storeInstance(i)
-}
-
-// promoteVolumes gives the volumes that take over an index its highest generation. The caller stores the instance.
-func (sv *Service) promoteVolumes(i *Instance, index int) {
-	highest := i.ExpectedGeneration()
-	for _, other := range sv.placed.atIndex[index] {
-		highest = max(highest, other.Generation)
-	}
-	i.Generation = generation.Resumed(generation.Fenced(highest))
 }

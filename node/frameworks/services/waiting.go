@@ -24,7 +24,7 @@ func (u updater) updateWaiting() {
 	for _, sl := range u.open {
 		if i := sl.dormant; i != nil && i.Resident() && u.refusals != nil {
 			u.refuseVolume(u.now, i, placement.Refusal{})
-			u.recoverer.refuseForRecovery(u.now, u.Service, i.Index, i.Agent, i.Host)
+			placer{u.Service, u.parts, u.now, nil}.refuseForHold(i.Index, i.Agent, i.Host)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func (u updater) startWaiting() {
 	u.since = u.now
 	u.refusals = map[string]placement.Refusal{}
 
-	u.demand.replace(u.wants, nil) // wanting an agent again revives it
+	u.demand.Replace(u.wants, nil) // wanting an agent again revives it
 	u.wants = nil
 	if u.global == nil {
 		u.driver.Revive()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"muster/node/frameworks/definition"
 )
 
 // RolloutState tells what an update in waves is doing.
@@ -51,9 +53,11 @@ func (s *Scheduler) ResumeRollout(now time.Time, id string) (*Deployment, error)
 func (sv *Service) promoteWave(force bool) error {
 	switch st := sv.canaryStatus(); {
 	case sv.rollout.Paused || sv.rolloutStopped():
-		return &StateError{fmt.Sprintf("%s: %s; run `muster service resume %[1]s` first", sv.id, st.Message)}
+		return &definition.StateError{Message: fmt.Sprintf("%s: %s; run `muster service resume %[1]s` first", sv.id,
+			st.Message)}
 	case !st.Promotable && !force:
-		return &StateError{fmt.Sprintf("%s: %s; wait, roll back, or force the promotion", sv.id, st.Message)}
+		return &definition.StateError{Message: fmt.Sprintf("%s: %s; wait, roll back, or force the promotion", sv.id,
+			st.Message)}
 	}
 	for _, i := range sv.global.wave.pending {
 		if p := sv.pulls[i.Agent]; sv.canaryIndexes[i.Index] && (!sv.ready(i) || p != nil && sv.awaits(p)) {
@@ -69,9 +73,9 @@ func (s *Scheduler) changeRollout(now time.Time, id string, change func(*Service
 	sv := s.services[id]
 	switch {
 	case sv == nil || sv.App == nil:
-		return nil, fmt.Errorf("app '%s' %w", id, ErrUnknown)
+		return nil, fmt.Errorf("app '%s' %w", id, definition.ErrUnknown)
 	case !sv.inRollout() || sv.deployment == nil || sv.global == nil:
-		return nil, &StateError{id + " is not being updated in waves: see upgradeStrategy.rollout"}
+		return nil, &definition.StateError{Message: id + " is not being updated in waves: see upgradeStrategy.rollout"}
 	}
 	d := sv.deployment
 	if err := change(sv); err != nil {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -77,7 +77,7 @@ func (u updater) syncRollout() {
 func (u updater) holdVersion(i *Instance) {
 	a := u.definitionOf(i)
 	if a != u.Active && a.IsGlobal() && a.IsResident() == u.Active.IsResident() && a.Role == u.Active.Role &&
-		placement.Matcher(a)(u.agentTable.byID[i.Agent].Node) {
+		placement.Matcher(a)(u.agentTable.ByID[i.Agent].Node) {
 		u.global.held[i.Index] = a
 	}
 }
@@ -128,7 +128,7 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 		released[i.Index] = true
 	}
 	for agent, i := range byAgent {
-		if _, known := u.agentTable.byID[agent]; u.isCanary(i) {
+		if _, known := u.agentTable.ByID[agent]; u.isCanary(i) {
 			released[i.Index] = true
 		} else if known && !released[i.Index] {
 			u.holdVersion(i)
@@ -143,7 +143,7 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*Instance) {
 	available := map[string]bool{}
 	for _, sl := range slots {
-		available[sl.agent] = u.responds(sl.agent) && u.global.unresolved[sl.agent] == "" &&
+		available[sl.agent] = u.agentTable.Responds(sl.agent) && u.global.unresolved[sl.agent] == "" &&
 			!u.rolloutSkips(sl.agent)
 	}
 	candidates, waves := u.waveCandidates(byAgent), u.App.UpgradeStrategy.Rollout.AllWaves()
@@ -160,7 +160,7 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 			if chosen[i] {
 				missing--
 			}
-			if isReady(i) && u.responds(i.Agent) {
+			if isReady(i) && u.agentTable.Responds(i.Agent) {
 				p.ready = min(p.ready+1, p.size)
 			}
 		}
@@ -189,7 +189,7 @@ func (u updater) waveCandidates(byAgent map[string]*Instance) []*Instance {
 		return cmp.Or(compareBool(stopped(b), stopped(a)), compareBool(u.wasBroken(a.Agent), u.wasBroken(b.Agent)),
 			cmp.Compare(a.Index, b.Index))
 	}), func(i *Instance) bool {
-		m, known := u.agentTable.byID[i.Agent]
+		m, known := u.agentTable.ByID[i.Agent]
 		return !known || !matches(m.Node)
 	})
 }

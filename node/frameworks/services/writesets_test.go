@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 func TestVolumesOfOneWriterAreReadyAndRecoverableOnlyAtOneInstant(t *testing.T) {
@@ -20,30 +21,30 @@ func TestVolumesOfOneWriterAreReadyAndRecoverableOnlyAtOneInstant(t *testing.T) 
 		w.steps("wait 4s")
 		w.arrange(nil)
 	}
-	passes := w.s.Passes()
+	passes := w.s.Storage().Passes()
 	if len(passes) != 2 || passes[0].Copy.Agent != passes[1].Copy.Agent {
 		t.Fatalf("got the passes %+v, want two to one node", passes)
 	}
 	finish := func(gap time.Duration) {
 		for n, p := range passes {
 			at := w.now.Add(-time.Duration(n) * gap)
-			w.s.FinishPass(w.now, protection.PassReport{Copy: p.Copy.Instance, Time: at, Verified: at, Lineage: "1"})
+			w.s.Storage().FinishPass(w.now, protection.PassReport{Copy: p.Copy.Instance, Time: at, Verified: at, Lineage: "1"})
 		}
 	}
-	isUnmatched := func(r Readiness) bool { return strings.Contains(r.Obstacle, "same instant") }
+	isUnmatched := func(r storage.Readiness) bool { return strings.Contains(r.Obstacle, "same instant") }
 	startRecovery := func() error {
-		_, err := w.s.StartMove(w.now, MoveRequest{
-			Kind: protection.Recovery, Service: "/shop/db",
+		_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{
+			Kind: storage.Recovery, Service: "/shop/db",
 			AllUnavailable: []string{passes[0].Source.Instance, passes[1].Source.Instance},
 		}, w.machines("b", "c"))
 		return err
 	}
 
 	finish(time.Second)
-	if p, err := w.s.PassOf(passes[0].Copy.Instance); err != nil || len(p.Set) != 2 || p.IsAligned() {
+	if p, err := w.s.Storage().PassOf(passes[0].Copy.Instance); err != nil || len(p.Set) != 2 || p.IsAligned() {
 		t.Errorf("got the pass %+v and error %v, want one for both volumes", p, err)
 	}
-	if all := w.s.Readiness(); len(all) != 2 || !isUnmatched(all[0]) || !isUnmatched(all[1]) {
+	if all := w.s.Storage().Readiness(); len(all) != 2 || !isUnmatched(all[0]) || !isUnmatched(all[1]) {
 		t.Errorf("copies of different instants have the readiness %+v", all)
 	}
 	if err := startRecovery(); err == nil || !strings.Contains(err.Error(), "different instants") {
@@ -51,11 +52,11 @@ func TestVolumesOfOneWriterAreReadyAndRecoverableOnlyAtOneInstant(t *testing.T) 
 	}
 
 	finish(0)
-	if all := w.s.Readiness(); slices.ContainsFunc(all, isUnmatched) {
+	if all := w.s.Storage().Readiness(); slices.ContainsFunc(all, isUnmatched) {
 		t.Errorf("copies of one instant have the readiness %+v", all)
 	}
-	if w.must(startRecovery()); len(w.s.Moves()) != 2 {
-		t.Errorf("got the moves %+v, want one for each volume", w.s.Moves())
+	if w.must(startRecovery()); len(w.s.Storage().Moves()) != 2 {
+		t.Errorf("got the moves %+v, want one for each volume", w.s.Storage().Moves())
 	}
 }
 

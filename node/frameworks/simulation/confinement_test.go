@@ -37,7 +37,7 @@ func (w *world) resolveTag(l *services.TagLookup) {
 // recordKnownVolumes must be called when a recovered state has been loaded.
 func (w *world) recordKnownVolumes() {
 	w.knownInstances = map[string]bool{}
-	for _, set := range w.scheduler().Volumes(nil) {
+	for _, set := range w.scheduler().Storage().Volumes(nil) {
 		w.knownInstances[set.Instance] = true
 	}
 	w.unproven, w.surveyed = map[string]bool{}, map[string]bool{}

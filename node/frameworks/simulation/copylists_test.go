@@ -5,8 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/wire"
 )
 
@@ -59,7 +60,7 @@ const splitLimit = 30 * time.Second
 // checkSplits checks that connected nodes do not write to different copies of a volume without a conflict, which is a
 // critical problem. Nothing exempts a volume from this.
 func (w *world) checkSplits() {
-	isConflict := func(d services.Difference) bool { return d.Kind == services.Conflict }
+	isConflict := func(d recovery.Difference) bool { return d.Kind == recovery.Conflict }
 	for _, key := range slices.Sorted(maps.Keys(w.groupLines)) {
 		var writers []string
 		for _, n := range w.nodes {
@@ -83,7 +84,7 @@ func (w *world) checkSplits() {
 // reuniteProject moves the project to one node, if the user's decisions have left its volumes on several.
 func (w *world) reuniteProject() {
 	var agents []string
-	for _, v := range w.scheduler().Volumes(nil) {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
 		if w.scenario.has("project") && w.oracle.restored && v.Index == 0 && !slices.Contains(agents, v.Agent) {
 			agents = append(agents, v.Agent)
 		}
@@ -92,11 +93,11 @@ func (w *world) reuniteProject() {
 		return
 	}
 	w.request(func(s *services.Scheduler, now time.Time) error {
-		r := services.MoveRequest{Kind: protection.Relocation, Service: "/shop/db", Agent: agents[0]}
-		if v, _ := s.CurrentVolumes(r.Service, nil); v.Instance == "" { // the user has given up its data
+		r := storage.MoveRequest{Kind: storage.Relocation, Service: "/shop/db", Agent: agents[0]}
+		if v, _ := s.Storage().CurrentVolumes(r.Service, nil); v.Instance == "" { // the user has given up its data
 			r.Service = "/shop/@compose@my_init"
 		}
-		_, err := s.StartMove(now, r, w.machines())
+		_, err := s.Storage().StartMove(now, r, w.machines())
 		return err
 	})
 }

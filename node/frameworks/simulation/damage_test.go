@@ -6,7 +6,8 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 // This file damages the standby copies of both kinds of volume.
@@ -51,9 +52,9 @@ func (w *world) directoryOf(r placement.Reservation) *volume {
 // damageCopy damages the Nth standby copy. It spares one that a move has already read.
 func (w *world) damageCopy(st step) {
 	w.request(func(s *services.Scheduler, _ time.Time) error {
-		all := slices.DeleteFunc(s.Volumes(nil), func(v services.VolumeSet) bool {
-			isRead := func(m protection.Move) bool { return m.Reads(v.Instance) }
-			return v.State != services.Standby || v.AsOf.IsZero() || slices.ContainsFunc(s.Moves(), isRead) ||
+		all := slices.DeleteFunc(s.Storage().Volumes(nil), func(v storage.VolumeSet) bool {
+			isRead := func(m storage.Move) bool { return m.Reads(v.Instance) }
+			return v.State != storage.Standby || v.AsOf.IsZero() || slices.ContainsFunc(s.Storage().Moves(), isRead) ||
 				!w.isUnused(v.Reservation)
 		})
 		if len(all) > 0 {
@@ -74,29 +75,29 @@ func (w *world) isUnused(r placement.Reservation) bool {
 }
 
 // observeDamage records whether a move's copy is damaged, up to the batch in which the worker reports it as copied.
-func (w *world) observeDamage(m protection.Move, known *moveModel) {
+func (w *world) observeDamage(m storage.Move, known *moveModel) {
 	if v := known.reading; v != nil && v.generation == 0 {
 		known.readsDamage = v.integrity != intact
 	}
 	known.reading = nil
-	if m.Phase == protection.Copying && m.RestoresCopy() {
+	if m.Phase == storage.Copying && m.RestoresCopy() {
 		known.reading = w.directoryOf(m.From.Reservation())
 	}
 }
 
 // learnConditions does what the API does before a recovery.
 func (w *world) learnConditions(now time.Time) {
-	for _, v := range w.scheduler().CopiesWithUnknownCondition(now) {
+	for _, v := range w.scheduler().Storage().CopiesWithUnknownCondition(now) {
 		if w.isUnused(v.Reservation) && w.directoryOf(v.Reservation).integrity == detected {
-			w.scheduler().RecordCondition(v.Instance, protection.Condition{Reported: now, Damage: damagedFile})
+			w.scheduler().Storage().RecordCondition(v.Instance, protection.Condition{Reported: now, Damage: damagedFile})
 		}
 	}
 }
 
 // startRecovery starts a move, and records whether the user has accepted damage for it and its companions.
-func (w *world) startRecovery(now time.Time, r services.MoveRequest) (protection.Move, error) {
+func (w *world) startRecovery(now time.Time, r storage.MoveRequest) (storage.Move, error) {
 	w.learnConditions(now)
-	m, err := w.scheduler().StartMove(now, r, w.machines())
+	m, err := w.scheduler().Storage().StartMove(now, r, w.machines())
 	if err == nil && r.OnDamage == protection.AcceptDamage {
 		w.oracle.forced[m.ID] = true
 	}
@@ -104,7 +105,7 @@ func (w *world) startRecovery(now time.Time, r services.MoveRequest) (protection
 }
 
 // checkIntact is called when a move has switched to the data of a copy.
-func (w *world) checkIntact(m protection.Move, known *moveModel) {
+func (w *world) checkIntact(m storage.Move, known *moveModel) {
 	if known.readsDamage && !w.oracle.forced[m.ID] && !w.oracle.forced[m.Together] {
 		w.fail("starts-damaged", "the %s of %s has switched to a damaged copy", m.Kind, m.Service)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
@@ -146,14 +146,14 @@ func (w *world) checkGroupErasure(key, host string, deleted *volume) {
 // pendingProject describes what keeps the project's volumes from being in order.
 func (w *world) pendingProject() string {
 	installed := map[string]bool{}
-	for _, v := range w.scheduler().Volumes(nil) {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
 		// A snapshot from before a volume's first use cannot tell which of two used copies is current.
-		isReported := func(s services.SplitVolume) bool { return s.Volume == v.GroupVolume && w.oracle.restored }
-		if v.GroupVolume == "" || v.Index < 0 || slices.ContainsFunc(w.scheduler().SplitVolumes(), isReported) {
+		isReported := func(s storage.SplitVolume) bool { return s.Volume == v.GroupVolume && w.oracle.restored }
+		if v.GroupVolume == "" || v.Index < 0 || slices.ContainsFunc(w.scheduler().Storage().SplitVolumes(), isReported) {
 			continue
 		}
 		n, c := w.groupCopyAt(v.Reservation)
-		if v.State != services.InUse || c == nil || n.groups.installed[keyOf(c.id)] != c {
+		if v.State != storage.InUse || c == nil || n.groups.installed[keyOf(c.id)] != c {
 			return fmt.Sprintf("%s on %s is %s", v.GroupVolume, v.Host, v.State)
 		}
 		installed[n.name] = true

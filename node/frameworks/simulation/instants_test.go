@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/storage"
 )
 
 // This file checks that no writer starts on volumes of different instants unasked. A process with several volumes
@@ -86,7 +86,7 @@ func (w *world) checkInstant(p *process, after uint64) {
 }
 
 func (w *world) hasActiveMoves() bool {
-	return slices.ContainsFunc(w.scheduler().Moves(), func(m protection.Move) bool { return m.Active() })
+	return slices.ContainsFunc(w.scheduler().Storage().Moves(), func(m storage.Move) bool { return m.Active() })
 }
 
 // lastWriteWith returns another volume's part of the last transaction that v shares with it, or 0.
@@ -113,7 +113,7 @@ func (w *world) recordConsent(single bool, warnings []string) {
 		return
 	}
 	for owner := range w.byOwner {
-		a := w.scheduler().App(owner)
+		a := w.scheduler().Storage().App(owner)
 		isStopped := a == nil || (a.Instances == 0 && !a.IsGlobal())
 		warningSuffices := isStopped || (a.Backup == nil && a.Standby == nil)
 		if single || (len(warnings) > 0 && warningSuffices) {
@@ -126,8 +126,8 @@ func (w *world) recordConsent(single bool, warnings []string) {
 
 // knownWriterOn returns a process that writes to a copy and to other volumes, provided that the leader has had the
 // reports of all nodes, and no move is running.
-func (w *world) knownWriterOn(v services.VolumeSet) *process {
-	isAwaited := func(d services.Difference) bool { return d.Kind == services.AwaitedNode }
+func (w *world) knownWriterOn(v storage.VolumeSet) *process {
+	isAwaited := func(d recovery.Difference) bool { return d.Kind == recovery.AwaitedNode }
 	if slices.ContainsFunc(w.scheduler().Differences(nil), isAwaited) || w.hasActiveMoves() {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (w *world) knownWriterOn(v services.VolumeSet) *process {
 
 // checkRunningCopiesChosen checks the result of the printed command for a copy that a writer is running on. All volumes
 // of that writer are of one instant, so the command must accept them, and make them live together.
-func (w *world) checkRunningCopiesChosen(writer *process, named services.VolumeSet, result error) {
+func (w *world) checkRunningCopiesChosen(writer *process, named storage.VolumeSet, result error) {
 	if isUnmatchedCopy(result) {
 		w.fail("remedy", "the printed command for %s is rejected, although %s runs on it: %v",
 			named.Instance, writer.id, result)
@@ -157,9 +157,9 @@ func (w *world) checkRunningCopiesChosen(writer *process, named services.VolumeS
 		return
 	}
 
-	all := w.scheduler().Volumes(w.machines())
+	all := w.scheduler().Storage().Volumes(w.machines())
 	for _, m := range writer.mountedVolumes() {
-		isLive := func(v services.VolumeSet) bool { return v.Index >= 0 && v.Volumes[0].ID == m.id }
+		isLive := func(v storage.VolumeSet) bool { return v.Index >= 0 && v.Volumes[0].ID == m.id }
 		if !slices.ContainsFunc(all, isLive) {
 			w.fail("remedy", "the printed command for %s omits %s, which %s uses with it", named.Instance, m.name, writer.id)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // This file keeps random histories away from defects of the scheduler that are known and not fixed. DESIGN.md lists
@@ -17,7 +17,7 @@ var knownDefects = flag.Bool("known-defects", false, "also generate and check wh
 func (w *world) checksKnownDefects() bool { return w.scenario.has("known-defects") }
 
 // avoidsWipe reports whether the users of a lost group volume might not start after its wipe.
-func (w *world) avoidsWipe(v services.VolumeSet) bool {
+func (w *world) avoidsWipe(v storage.VolumeSet) bool {
 	perNode := w.hasDataPerNode()
 	hasLeft := func(n *node) bool {
 		_, recorded := n.groups.installed[keyOf(v.Volumes[0].ID)]

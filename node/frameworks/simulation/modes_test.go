@@ -58,7 +58,7 @@ func (w *world) reportLoad(st step) {
 		w.recordDefinitions()
 		before, versions := s.App(id), len(s.Versions(id))
 		if before == nil {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 		load := must(strconv.ParseFloat(st.args[1], 64))
 		for _, p := range w.processesOf(id) {

@@ -7,27 +7,27 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/wire"
 )
 
 // moveModel is what the model knows about a move, from the stored state.
 type moveModel struct {
-	secondary *services.Instance // the secondary volumes as last stored
+	secondary *storage.Copy // the secondary volumes as last stored
 
 	reading     *volume // the copy that a recovery or attachment is reading, if any
 	readsDamage bool    // that was a damaged standby copy
 }
 
 func (w *world) startMove(st step) {
-	r := services.MoveRequest{Kind: protection.Relocation, Service: st.args[0], Index: w.indexOf(st)}
+	r := storage.MoveRequest{Kind: storage.Relocation, Service: st.args[0], Index: w.indexOf(st)}
 	if n := w.hosts[st.args[2]]; n != nil {
 		r.Agent = n.id
 	} else if at := slices.Index(nodeNames, st.args[2]); at >= 0 && r.Index == nil {
 		r.Agent = w.nodes[at].id
 	}
 	w.request(func(s *services.Scheduler, now time.Time) error {
-		_, err := s.StartMove(now, r, w.machines())
+		_, err := s.Storage().StartMove(now, r, w.machines())
 		return err
 	})
 }
@@ -36,21 +36,21 @@ func (w *world) startMove(st step) {
 func (w *world) changeMoves(st step) {
 	w.services.enqueue(func(b *batch) {
 		s := w.scheduler()
-		for _, m := range s.Moves() {
+		for _, m := range s.Storage().Moves() {
 			known := w.moves[m.ID]
 			if m.Service != st.args[0] || known == nil || idOf(known.secondary) != idOf(m.Secondary) {
 				continue
 			}
 			switch st.op {
 			case "cancel-move":
-				w.checkRejection(s.CancelMove(b.now, m.ID))
+				w.checkRejection(s.Storage().CancelMove(b.now, m.ID))
 			case "revert-move":
-				err := s.RevertMove(b.now, m.ID, w.machines())
+				err := s.Storage().RevertMove(b.now, m.ID, w.machines())
 				w.checkRejection(err)
 				w.recordConsent(err == nil && m.Together == "" && !w.checksKnownDefects(), nil)
 			case "confirm-move":
 				w.giveUpCopies(m.Service, m.Index)
-				if s.ConfirmMove(b.now, m.ID) == nil {
+				if s.Storage().ConfirmMove(b.now, m.ID) == nil {
 					b.stored = append(b.stored, func() { w.instanceWiped(idOf(m.Secondary)) })
 				}
 			}
@@ -58,7 +58,7 @@ func (w *world) changeMoves(st step) {
 	})
 }
 
-func idOf(i *services.Instance) string {
+func idOf(i *storage.Copy) string {
 	if i == nil {
 		return ""
 	}
@@ -66,7 +66,7 @@ func idOf(i *services.Instance) string {
 }
 
 // directoriesOf returns an instance's volumes, and its node if that is reachable. The list is nil if one is missing.
-func (w *world) directoriesOf(i *services.Instance) (n *node, list []*volume) {
+func (w *world) directoriesOf(i *storage.Copy) (n *node, list []*volume) {
 	if n = w.reachableNode(i.Agent); n == nil {
 		return nil, nil
 	}
@@ -81,7 +81,7 @@ func (w *world) directoriesOf(i *services.Instance) (n *node, list []*volume) {
 
 // observeMoves updates the model from the stored moves.
 func (w *world) observeMoves() {
-	for _, m := range w.scheduler().Moves() {
+	for _, m := range w.scheduler().Storage().Moves() {
 		known := w.moves[m.ID]
 		if known == nil {
 			known = &moveModel{}
@@ -90,7 +90,7 @@ func (w *world) observeMoves() {
 			w.restoreAttempts[m.Source] = true
 		}
 		w.observeDamage(m, known)
-		if known.secondary != nil && idOf(known.secondary) != idOf(m.Secondary) && (m.Phase == protection.Switched || m.Reverting) {
+		if known.secondary != nil && idOf(known.secondary) != idOf(m.Secondary) && (m.Phase == storage.Switched || m.Reverting) {
 			w.switchData(m, known)
 		}
 		if known.secondary = m.Secondary; m.Secondary != nil {
@@ -105,17 +105,17 @@ func (w *world) observeMoves() {
 }
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
-func (w *world) switchData(m protection.Move, known *moveModel) {
+func (w *world) switchData(m storage.Move, known *moveModel) {
 	w.checkIntact(m, known)
-	if services.GroupVolumePath(m.Service) != "" {
-		if m.Kind != protection.Relocation {
+	if storage.GroupVolumePath(m.Service) != "" {
+		if m.Kind != storage.Relocation {
 			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID), known.secondary.Host)
 			w.oracle.rewound[m.Service] = true
 		}
 		return
 	}
 	if w.oracle != nil {
-		if m.Kind != protection.Relocation {
+		if m.Kind != storage.Relocation {
 			w.waiveIndex(m.Service, m.Index)
 			w.oracle.rewound[m.Service] = true
 		} else if l := w.oracle.lines[slot{m.Service, strconv.Itoa(m.Index), "data"}]; l != nil {
@@ -123,7 +123,7 @@ func (w *world) switchData(m protection.Move, known *moveModel) {
 		}
 		return
 	}
-	if m.Kind == protection.Relocation {
+	if m.Kind == storage.Relocation {
 		w.checkFinalCopy(m, known.secondary)
 	}
 	for _, named := range known.secondary.Volumes {
@@ -139,7 +139,7 @@ func (w *world) switchData(m protection.Move, known *moveModel) {
 }
 
 // checkFinalCopy checks that the new volumes of a relocation have the last state of the old ones.
-func (w *world) checkFinalCopy(m protection.Move, target *services.Instance) {
+func (w *world) checkFinalCopy(m storage.Move, target *storage.Copy) {
 	for _, named := range target.Volumes {
 		v := w.created[named.ID]
 		if v == nil || v.origin == nil || !v.origin.stopped {
@@ -170,16 +170,16 @@ func (w *world) checkOverwrite(v *volume) {
 
 // pendingMove describes a move that should have finished. It cancels the moves that cannot, as a user would.
 func (w *world) pendingMove() (pending string) {
-	for _, m := range w.scheduler().Moves() {
+	for _, m := range w.scheduler().Storage().Moves() {
 		if !m.Active() {
 			continue
 		}
 		pending = fmt.Sprintf("the %s of %s is in the phase %s: %s", m.Kind, m.Service, m.Phase, m.Error)
 		hopeless := m.Waiting != "" || w.mayBeStuck(m.Service) ||
 			!slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == m.Agent })
-		if services.GroupVolumePath(m.Service) != "" {
-			isMissing := func(i *services.Instance) bool {
-				return i != nil && !w.isAvailable(services.VolumeSet{Service: m.Service, Reservation: i.Reservation()})
+		if storage.GroupVolumePath(m.Service) != "" {
+			isMissing := func(i *storage.Copy) bool {
+				return i != nil && !w.isAvailable(storage.VolumeSet{Service: m.Service, Reservation: i.Reservation()})
 			}
 			hopeless = hopeless || isMissing(m.From) || (m.Reverting && isMissing(m.Secondary)) ||
 				(m.CopiesInstance() && isMissing(m.Current))
@@ -198,7 +198,7 @@ func (w *world) pendingMove() (pending string) {
 			hopeless = hopeless || originals == nil
 		}
 		if hopeless {
-			w.request(func(s *services.Scheduler, now time.Time) error { return s.CancelMove(now, m.ID) })
+			w.request(func(s *services.Scheduler, now time.Time) error { return s.Storage().CancelMove(now, m.ID) })
 		}
 	}
 	return pending

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 )
@@ -104,8 +104,8 @@ func (w *world) expect(s step) {
 	case "deployments":
 		got = len(w.scheduler().Deployments())
 	case "moved":
-		for _, m := range w.scheduler().Moves() {
-			if m.Service == owner && m.Phase == protection.Switched {
+		for _, m := range w.scheduler().Storage().Moves() {
+			if m.Service == owner && m.Phase == storage.Switched {
 				got++
 			}
 		}

@@ -95,7 +95,7 @@ func (w *world) markGone(agent string) {
 // removeLostAgents removes the agents with volumes that will not return, as when a restored snapshot has undone their
 // removal. Until then, the scheduler waits for them.
 func (w *world) removeLostAgents() {
-	for _, v := range w.scheduler().Volumes(nil) {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
 		unreachable := w.registry.Agent(v.Agent).GetStatus() == registry.Agent_UNREACHABLE
 		if unreachable && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == v.Agent }) {
 			w.markGone(v.Agent)

@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
 
@@ -128,8 +129,8 @@ func (w *world) waiveIndex(service string, index int) {
 }
 
 // allowDeletion records that a user has deleted the matching volumes by name. It must precede the request.
-func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
-	for _, v := range w.scheduler().Volumes(w.machines()) {
+func (w *world) allowDeletion(matches func(storage.VolumeSet) bool) {
+	for _, v := range w.scheduler().Storage().Volumes(w.machines()) {
 		if matches(v) {
 			if w.oracle.deletable[v.Instance] = true; v.Index >= 0 {
 				w.waiveIndex(v.Service, v.Index)
@@ -156,12 +157,12 @@ func (w *world) mayStartEmpty(a *definition.App, agent string) bool {
 // unless a recovered state does not know that the agent had it.
 func (w *world) waiveMachine(agent string) {
 	recorded := map[slot]bool{}
-	for _, v := range w.scheduler().Volumes(nil) {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
 		if v.Agent == agent {
 			recorded[slot{v.Service, strconv.Itoa(v.Index), "data"}] = true
 			w.waiveDispensableCopy(v)
 		}
-		if a := w.scheduler().App(v.Service); v.Agent == agent && (a == nil || w.mayStartEmpty(a, agent)) {
+		if a := w.scheduler().Storage().App(v.Service); v.Agent == agent && (a == nil || w.mayStartEmpty(a, agent)) {
 			w.waiveIndex(v.Service, v.Index)
 		}
 	}
@@ -170,18 +171,18 @@ func (w *world) waiveMachine(agent string) {
 	}
 	peer := w.peers[agent]
 	w.waive(func(s slot, l *line) bool {
-		a := w.scheduler().App(s.service)
+		a := w.scheduler().Storage().App(s.service)
 		return l.machine == peer && (a == nil || w.mayStartEmpty(a, agent) || services.Recovering(w.registry) && !recorded[s])
 	})
 }
 
 // waiveGoneTask covers a user who removes a service's backups before the scheduler learns that a node is gone.
 func (w *world) waiveGoneTask(task string) {
-	for _, v := range w.scheduler().Volumes(nil) {
-		if v.Instance != placement.InstanceOfTask(task) || v.Index < 0 || v.State == services.Lost {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
+		if v.Instance != placement.InstanceOfTask(task) || v.Index < 0 || v.State == storage.Lost {
 			continue
 		}
-		if a := w.scheduler().App(v.Service); a != nil && w.mayStartEmpty(a, v.Agent) {
+		if a := w.scheduler().Storage().App(v.Service); a != nil && w.mayStartEmpty(a, v.Agent) {
 			w.waiveIndex(v.Service, v.Index)
 		}
 	}

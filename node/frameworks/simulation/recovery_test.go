@@ -8,9 +8,9 @@ import (
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/storage"
 	"muster/offers/protocol"
 )
 
@@ -48,8 +48,8 @@ func (w *world) recoverState() {
 	w.recordKnownVolumes()
 	w.waiveUnknownGroupVolumes()
 	for _, h := range w.scheduler().HeldOperations() {
-		if h.Wiped != nil && h.Wiped.Reservation().Generation%2 == 1 { // wiped, and not retained by a move
-			w.waiveIndex(h.Target, h.Wiped.Index)
+		if c := must(storage.HeldCopy(h)); c != nil && c.Generation()%2 == 1 { // wiped, and not retained by a move
+			w.waiveIndex(h.Target, c.Index)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (w *world) resolveDifferences(st step) {
 }
 
 // resolve sends the request, and tells the oracle what the user has agreed to according to the report.
-func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
+func (w *world) resolve(now time.Time, d recovery.Difference, confirm bool) {
 	if confirm && d.Confirm == "" || !confirm && d.Discard == "" {
 		return
 	}
@@ -91,26 +91,26 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 		inInstanceID := strings.ReplaceAll(service[1:], "/", "_")
 		return strings.Contains(d.What, service[1:]) || strings.Contains(d.What, inInstanceID)
 	}
-	namesGroupVolume := func(v services.VolumeSet) bool {
+	namesGroupVolume := func(v storage.VolumeSet) bool {
 		return v.GroupVolume != "" && strings.Contains(d.What, v.GroupVolume)
 	}
 	switch d.Kind {
 	case recovery.HeldWipe:
 		for _, h := range w.scheduler().HeldOperations() {
 			if h.ID() == d.ID && confirm {
-				w.oracle.deletable[h.Wiped.ID()] = true
+				w.oracle.deletable[must(storage.HeldCopy(h)).ID()] = true
 			}
 		}
 	case recovery.HeldDeletion:
-		w.allowDeletion(func(v services.VolumeSet) bool { return confirm && named(v.Service) })
-	case services.AwaitedNode:
+		w.allowDeletion(func(v storage.VolumeSet) bool { return confirm && named(v.Service) })
+	case recovery.AwaitedNode:
 		w.forkUnreportedGroupVolumes()
 		for _, l := range w.oracle.lines {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
-	case services.Conflict, services.MissingVolume, services.UnknownService, protection.Revert:
+	case recovery.Conflict, recovery.MissingVolume, recovery.UnknownService, storage.Revert:
 		w.recordConsent(true, nil) // the report shows each copy, and the user decides about each
-		if slices.ContainsFunc(w.scheduler().Volumes(nil), namesGroupVolume) {
+		if slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), namesGroupVolume) {
 			w.forkGroupVolumes()
 		}
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
@@ -133,8 +133,8 @@ func (w *world) finishData() {
 		if pending := w.pendingMove(); pending != "" {
 			return pending
 		}
-		if all := w.scheduler().Differences(w.machines()); slices.ContainsFunc(all, services.Difference.Open) {
-			d := all[slices.IndexFunc(all, services.Difference.Open)]
+		if all := w.scheduler().Differences(w.machines()); slices.ContainsFunc(all, recovery.Difference.Open) {
+			d := all[slices.IndexFunc(all, recovery.Difference.Open)]
 			if d.Kind == recovery.HeldWipe { // there may be too many to discard one in each round
 				w.resolveDifferences(step{op: "discard", args: []string{d.Kind}})
 			} else if d.Confirm == "" && d.Discard == "" {
@@ -180,11 +180,11 @@ func (w *world) tearDownOtherFrameworks() {
 
 // wipeLost wipes the instances that wait for volumes which are lost. A lost group volume is replaced with a copy.
 func (w *world) wipeLost() {
-	for _, v := range w.scheduler().Volumes(nil) {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.volumes[v.Volumes[0].ID] != nil })
 		if w.isLostGroupVolume(v) && !w.wipesWhenLost(v) {
 			w.attachAnyCopy(v)
-		} else if v.Index >= 0 && ((!exists && v.GroupVolume == "") || v.State == services.Lost) {
+		} else if v.Index >= 0 && ((!exists && v.GroupVolume == "") || v.State == storage.Lost) {
 			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/replacement"
 )
 
@@ -22,16 +22,16 @@ func (w *world) isReplaced(agent string) bool {
 
 // restoresOnReplacement reports whether a move is the restore that follows a replacement. Canceling it only starts it
 // again, so a user waits until it has finished or failed.
-func (w *world) restoresOnReplacement(m protection.Move) bool {
+func (w *world) restoresOnReplacement(m storage.Move) bool {
 	successor, _ := w.Replacement(m.Current.Agent, m.Current.Host)
-	return m.Kind == protection.Restore && successor == m.Agent
+	return m.Kind == storage.Restore && successor == m.Agent
 }
 
 // checkAutomaticRestore checks a restore that no user has requested. Unless the definition asks for restores on any
 // node, only the replacement of a lost machine may receive its data.
-func (w *world) checkAutomaticRestore(m protection.Move) {
-	mayBeAnywhere := w.userRestores[m.Service] || w.restoresOnLoss[m.Service] || w.scheduler().App(m.Service) == nil
-	if m.Kind != protection.Restore || m.Current == nil || mayBeAnywhere {
+func (w *world) checkAutomaticRestore(m storage.Move) {
+	mayBeAnywhere := w.userRestores[m.Service] || w.restoresOnLoss[m.Service] || w.scheduler().Storage().App(m.Service) == nil
+	if m.Kind != storage.Restore || m.Current == nil || mayBeAnywhere {
 		return
 	}
 	lostHost, _, _ := strings.Cut(w.peers[m.Current.Agent], "/")
@@ -47,9 +47,9 @@ func (w *world) checkReplacementsRestored() {
 	if services.Recovering(w.registry) {
 		return
 	}
-	for _, v := range w.scheduler().Volumes(nil) {
-		a := w.scheduler().App(v.Service)
-		if v.State != services.Lost || v.Index < 0 || a == nil || a.Backup == nil || v.Index >= a.Instances {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
+		a := w.scheduler().Storage().App(v.Service)
+		if v.State != storage.Lost || v.Index < 0 || a == nil || a.Backup == nil || v.Index >= a.Instances {
 			continue
 		}
 		hasSuccessor := slices.ContainsFunc(w.nodes, func(n *node) bool {

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // request queues a user request for the services scheduler. The scheduler may reject the request.
@@ -38,7 +39,7 @@ func (w *world) checkRejection(err error) {
 func (w *world) apply(now time.Time, u services.Update) (*services.Deployment, error) {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		if w.serviceModel(id); u.Services[id] == nil && w.oracle != nil {
-			w.allowDeletion(func(v services.VolumeSet) bool { return v.Service == id && v.State != services.Orphaned })
+			w.allowDeletion(func(v storage.VolumeSet) bool { return v.Service == id && v.State != storage.Orphaned })
 		}
 	}
 	d, err := w.scheduler().Deploy(now, u)
@@ -129,7 +130,7 @@ func (w *world) runGroup(st step) {
 func (w *world) change(id string, modify func(*definition.App) (*definition.App, error)) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		if s.App(id) == nil {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 		next, err := modify(s.App(id))
 		if err == nil {
@@ -179,7 +180,7 @@ func (w *world) stopDeployment(service string, undo bool) {
 			}
 			return err
 		}
-		return services.ErrUnknown
+		return definition.ErrUnknown
 	})
 }
 
@@ -188,7 +189,7 @@ func (w *world) revertGroup(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		versions := s.GroupVersions(st.args[0])
 		if st.number(1) >= len(versions) {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 		u, _ := s.RollbackUpdate(st.args[0], versions[st.number(1)])
 		u.Force = true
@@ -206,7 +207,7 @@ func (w *world) deleteServices(st step) {
 			}
 		}
 		if len(c) == 0 {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 		_, err := w.apply(now, services.Update{Services: c, Force: true})
 		return err
@@ -223,7 +224,7 @@ func (w *world) killInstance(st step) {
 			}
 		}
 		if len(instances) == 0 {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 		return w.kill(now, instances[st.number(1)%len(instances)], st.op == "kill-scale", st.op == "wipe")
 	})

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/backups"
@@ -38,8 +40,8 @@ func (admin) CheckKey(_, _, _ string) error                  { return nil }
 // withWriters is like request, but first waits until a new leader knows the writers of all volumes.
 func (w *world) withWriters(do func(*batch) error) {
 	w.services.enqueue(func(b *batch) {
-		err := w.scheduler().IndexWriters(b.now)
-		if errors.Is(err, services.ErrLoadingJobs) {
+		err := w.scheduler().Storage().IndexWriters(b.now)
+		if errors.Is(err, storage.ErrLoadingJobs) {
 			w.inTerm(fetchTime, func() { w.withWriters(do) })
 			return
 		}
@@ -58,7 +60,7 @@ func (w *world) indexOf(st step) *int {
 
 // volumeIDsOf returns the ID of a service, and those of its group volumes and of all volumes with a common writer.
 func (w *world) volumeIDsOf(service string) []string {
-	ids := slices.AppendSeq(w.scheduler().WriterVolumeIDs(service), maps.Keys(w.scheduler().RelatedIDs(service, false)))
+	ids := slices.AppendSeq(w.scheduler().Storage().WriterVolumeIDs(service), maps.Keys(w.scheduler().Storage().RelatedIDs(service, false)))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
@@ -69,14 +71,14 @@ func isSingleVolume(st step) bool { return strings.HasSuffix(st.op, "-single") }
 func (w *world) backUpManually(st step) {
 	r := restore.BackupRequest{SingleVolume: isSingleVolume(st), Authorize: admin{}.MayUse}
 	w.withWriters(func(*batch) error {
-		sources, err := w.scheduler().BackupSources(st.args[0], w.indexOf(st))
+		sources, err := w.scheduler().Storage().BackupSources(st.args[0], w.indexOf(st))
 		if err != nil {
 			return err
 		}
 		if r.SingleVolume {
 			sources.Volumes = sources.Volumes[:1]
 		}
-		plan, err := restore.PlanBackup(r, w.scheduler(), sources.Volumes)
+		plan, err := restore.PlanBackup(r, w.scheduler().Storage(), sources.Volumes)
 		if err != nil {
 			return err
 		}
@@ -128,7 +130,7 @@ func (w *world) restore(r restore.Request, fetched restore.Listings) {
 	r.Access = admin{}
 	w.withWriters(func(b *batch) error {
 		s := w.scheduler()
-		plan, err := restore.Plan(r, s, fetched)
+		plan, err := restore.Plan(r, s.Storage(), fetched)
 		if err != nil {
 			return err
 		}
@@ -141,7 +143,7 @@ func (w *world) restore(r restore.Request, fetched restore.Listings) {
 			return nil
 		}
 
-		if _, err := s.StartMove(b.now, plan.Move, w.machines()); err != nil {
+		if _, err := s.Storage().StartMove(b.now, plan.Move, w.machines()); err != nil {
 			return err
 		}
 		w.recordRestore(plan.Move)
@@ -171,12 +173,12 @@ func (w *world) fetch(need restore.Need, into *restore.Listings) bool {
 }
 
 // recordRestore tells the model that a user has started a restore.
-func (w *world) recordRestore(r services.MoveRequest) {
+func (w *world) recordRestore(r storage.MoveRequest) {
 	for _, id := range w.volumeIDsOf(r.Service) {
 		w.userRestores[id] = true
 	}
 	if m := w.serviceModels[r.Service]; m != nil && r.Index != nil && *r.Index > 0 {
-		if below, _ := w.scheduler().CurrentVolumes(r.Service, new(*r.Index-1)); below.Instance == "" {
+		if below, _ := w.scheduler().Storage().CurrentVolumes(r.Service, new(*r.Index-1)); below.Instance == "" {
 			m.sparse = true // the restore may take the last disk
 		}
 	}
@@ -184,16 +186,16 @@ func (w *world) recordRestore(r services.MoveRequest) {
 
 func (w *world) recoverVolume(st step) {
 	w.request(func(_ *services.Scheduler, now time.Time) error {
-		return w.startFromCopy(now, services.MoveRequest{
-			Kind: protection.Recovery, Service: st.args[0], Index: w.indexOf(st), OnDamage: damagePolicy(st),
+		return w.startFromCopy(now, storage.MoveRequest{
+			Kind: storage.Recovery, Service: st.args[0], Index: w.indexOf(st), OnDamage: damagePolicy(st),
 		})
 	})
 }
 
 // startFromCopy starts a recovery or an attachment, after it has asked the nodes for the volumes that it would replace.
-func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
+func (w *world) startFromCopy(now time.Time, r storage.MoveRequest) error {
 	s := w.scheduler()
-	probed, err := restore.VolumesToProbe(r, s)
+	probed, err := restore.VolumesToProbe(r, s.Storage())
 	if err != nil {
 		return err
 	}
@@ -203,18 +205,18 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 		}
 	}
 
-	earlier := s.Moves()
+	earlier := s.Storage().Moves()
 	if _, err := w.startRecovery(now, r); err != nil {
 		return err
 	}
-	for _, m := range s.Moves() {
-		if slices.ContainsFunc(earlier, func(e protection.Move) bool { return e.ID == m.ID }) {
+	for _, m := range s.Storage().Moves() {
+		if slices.ContainsFunc(earlier, func(e storage.Move) bool { return e.ID == m.ID }) {
 			continue
 		}
-		if m.Kind == protection.Restore { // there is no standby copy, so the recovery uses a backup
+		if m.Kind == storage.Restore { // there is no standby copy, so the recovery uses a backup
 			w.userRestores[m.Service] = true
 		}
-		if r.Kind == protection.Recovery && m.From != nil && m.Current != nil {
+		if r.Kind == storage.Recovery && m.From != nil && m.Current != nil {
 			chosen, lost := m.From.Reservation().Volumes[0].ID, m.Current.Reservation().Volumes[0].ID
 			w.checkRecoveryChoice(w.created[chosen], w.created[lost])
 		}
@@ -223,7 +225,7 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 }
 
 // isAvailable reports whether a node would confirm that it has some volumes.
-func (w *world) isAvailable(v services.VolumeSet) bool {
+func (w *world) isAvailable(v storage.VolumeSet) bool {
 	if len(v.Volumes) == 0 {
 		return false
 	}
@@ -236,18 +238,18 @@ func (w *world) changeCopy(st step) {
 	w.withWriters(func(b *batch) error {
 		s := w.scheduler()
 		ids := w.volumeIDsOf(st.args[0])
-		unused := slices.DeleteFunc(s.Volumes(w.machines()), func(v services.VolumeSet) bool {
-			return !slices.Contains(ids, v.Service) || v.Index >= 0 || v.State == services.Wiping
+		unused := slices.DeleteFunc(s.Storage().Volumes(w.machines()), func(v storage.VolumeSet) bool {
+			return !slices.Contains(ids, v.Service) || v.Index >= 0 || v.State == storage.Wiping
 		})
 		if len(unused) == 0 || w.oracle == nil {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 
 		v := unused[st.number(1)%len(unused)]
 		if st.op == "wipe-copy" {
 			w.instanceWiped(v.Instance)
 			w.giveUpCopies(v.Service, v.CopyOf)
-			return s.WipeVolumes(b.now, v.Instance, w.machines())
+			return s.Storage().WipeVolumes(b.now, v.Instance, w.machines())
 		}
 		index := st.number(2)
 		if v.GroupVolume != "" { // its copies cannot change their index
@@ -258,9 +260,9 @@ func (w *world) changeCopy(st step) {
 }
 
 // attachCopy runs `muster volume recover COPY`.
-func (w *world) attachCopy(now time.Time, v services.VolumeSet, r restore.AttachRequest) error {
+func (w *world) attachCopy(now time.Time, v storage.VolumeSet, r restore.AttachRequest) error {
 	plan, err := w.attachInPlace(now, v, r)
-	if !errors.Is(err, services.ErrNeedsMove) {
+	if !errors.Is(err, storage.ErrNeedsMove) {
 		return err
 	}
 	if err := w.startFromCopy(now, plan.Move); err != nil {
@@ -271,34 +273,34 @@ func (w *world) attachCopy(now time.Time, v services.VolumeSet, r restore.Attach
 }
 
 // attachInPlace attaches a copy unless that needs a move.
-func (w *world) attachInPlace(now time.Time, v services.VolumeSet, r restore.AttachRequest) (restore.Attachment, error) {
+func (w *world) attachInPlace(now time.Time, v storage.VolumeSet, r restore.AttachRequest) (restore.Attachment, error) {
 	r.Copy = v.Instance
 	r.Authorize = admin{}.MayUse
-	plan, err := restore.PlanAttachment(r, w.scheduler(), w.machines())
+	plan, err := restore.PlanAttachment(r, w.scheduler().Storage(), w.machines())
 	if err != nil {
 		return plan, err
 	}
-	if err := plan.AttachInPlace(now, w.scheduler(), w.machines()); err != nil || w.oracle == nil {
+	if err := plan.AttachInPlace(now, w.scheduler().Storage(), w.machines()); err != nil || w.oracle == nil {
 		return plan, err
 	}
 
 	w.trustWorkers()
 	for _, p := range plan.InPlace {
-		if services.GroupVolumePath(p.Service) != "" {
+		if storage.GroupVolumePath(p.Service) != "" {
 			w.forkGroupVolumes()
 		}
 		w.waiveIndex(p.Service, -1)
 		w.oracle.rewound[p.Service] = true
 	}
 	// A spare has the data of another index, so it shares no instant with the volumes that it is attached to.
-	w.recordConsent(r.SingleVolume || v.State == services.Spare, plan.Warnings)
+	w.recordConsent(r.SingleVolume || v.State == storage.Spare, plan.Warnings)
 	return plan, nil
 }
 
 // completeCopiesOf returns the copies of a live volume that reachable nodes have.
-func (w *world) completeCopiesOf(live services.VolumeSet) []services.VolumeSet {
-	return slices.DeleteFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
-		isUnused := v.State == services.Retained || (v.State == services.Standby && !v.AsOf.IsZero())
+func (w *world) completeCopiesOf(live storage.VolumeSet) []storage.VolumeSet {
+	return slices.DeleteFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
+		isUnused := v.State == storage.Retained || (v.State == storage.Standby && !v.AsOf.IsZero())
 		if v.Service != live.Service || v.CopyOf != live.Index || !isUnused {
 			return true
 		}
@@ -308,7 +310,7 @@ func (w *world) completeCopiesOf(live services.VolumeSet) []services.VolumeSet {
 }
 
 // attachAnyCopy replaces a lost volume with any complete copy of it, even a damaged one.
-func (w *world) attachAnyCopy(lost services.VolumeSet) {
+func (w *world) attachAnyCopy(lost storage.VolumeSet) {
 	w.withWriters(func(b *batch) (err error) {
 		r := restore.AttachRequest{Index: lost.Index, SingleVolume: true, OnDamage: protection.AcceptDamage}
 		for _, v := range w.completeCopiesOf(lost) {
@@ -328,15 +330,15 @@ func isUnmatchedCopy(err error) bool {
 }
 
 // namedCopies returns the copies for which a difference's remedy has the command `muster volume recover COPY`.
-func (w *world) namedCopies(d services.Difference) []services.VolumeSet {
-	return slices.DeleteFunc(w.scheduler().Volumes(w.machines()), func(v services.VolumeSet) bool {
-		return !strings.Contains(d.Remedy, "muster volume recover "+services.CopyID(v.Instance))
+func (w *world) namedCopies(d recovery.Difference) []storage.VolumeSet {
+	return slices.DeleteFunc(w.scheduler().Storage().Volumes(w.machines()), func(v storage.VolumeSet) bool {
+		return !strings.Contains(d.Remedy, "muster volume recover "+storage.CopyID(v.Instance))
 	})
 }
 
 // recoverNamedCopy attaches the copy of a group volume that the remedy of a difference names, if any. It adds
 // --single-volume if the rejection suggests that.
-func (w *world) recoverNamedCopy(d services.Difference) {
+func (w *world) recoverNamedCopy(d recovery.Difference) {
 	w.withWriters(func(b *batch) error {
 		for _, v := range w.namedCopies(d) {
 			if v.GroupVolume == "" {
@@ -356,14 +358,14 @@ func (w *world) recoverNamedCopy(d services.Difference) {
 // followRemedy runs the Nth `muster volume recover COPY` that the recovery report prints for a conflict.
 func (w *world) followRemedy(st step) {
 	w.withWriters(func(b *batch) error {
-		var named []services.VolumeSet
+		var named []storage.VolumeSet
 		for _, d := range w.scheduler().Differences(w.machines()) {
-			if d.Kind == services.Conflict {
+			if d.Kind == recovery.Conflict {
 				named = append(named, w.namedCopies(d)...)
 			}
 		}
 		if len(named) == 0 {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 
 		v := named[st.number(0)%len(named)]

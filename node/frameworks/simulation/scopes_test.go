@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
 
@@ -190,7 +190,7 @@ func (w *world) waiveUnknownGroupVolumes() {
 			return a.GetPeerId() == l.machine && a.GetStatus() != registry.Agent_GONE
 		}
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.peer() == l.machine })
-		isRecorded := slices.ContainsFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
+		isRecorded := slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
 			return v.GroupVolume != "" && v.Index >= 0 && w.peers[v.Agent] == l.machine &&
 				w.groupLines[w.groupLineKey(keyOf(v.Volumes[0].ID), v.Host)] == l
 		})
@@ -209,7 +209,7 @@ func (w *world) forkUnreportedGroupVolumes() {
 
 // waiveDispensableCopy records that the node of a group volume is gone, which gives up its data unless a writer waits
 // for it.
-func (w *world) waiveDispensableCopy(v services.VolumeSet) {
+func (w *world) waiveDispensableCopy(v storage.VolumeSet) {
 	waits := func(user string) bool {
 		a := w.scheduler().App(user)
 		return a != nil && !w.mayStartEmpty(a, v.Agent)
@@ -220,19 +220,19 @@ func (w *world) waiveDispensableCopy(v services.VolumeSet) {
 }
 
 // isLostGroupVolume also covers a machine that has left the cluster without being declared gone.
-func (w *world) isLostGroupVolume(v services.VolumeSet) bool {
-	return v.GroupVolume != "" && v.Index >= 0 && (v.State == services.Lost || w.deadAgents[v.Agent])
+func (w *world) isLostGroupVolume(v storage.VolumeSet) bool {
+	return v.GroupVolume != "" && v.Index >= 0 && (v.State == storage.Lost || w.deadAgents[v.Agent])
 }
 
 // wipesWhenLost reports whether the simulated user gives up a lost group volume, so that its users start empty.
-func (w *world) wipesWhenLost(v services.VolumeSet) bool {
-	return v.State == services.Lost && len(w.completeCopiesOf(v)) == 0 && !w.avoidsWipe(v)
+func (w *world) wipesWhenLost(v storage.VolumeSet) bool {
+	return v.State == storage.Lost && len(w.completeCopiesOf(v)) == 0 && !w.avoidsWipe(v)
 }
 
 // awaitsFile reports whether a service needs a group volume whose data is lost, and that has no copy to replace it with.
 // The simulated user has no file to restore it from.
 func (w *world) awaitsFile(service string) bool {
-	return slices.ContainsFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
+	return slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
 		return w.isLostGroupVolume(v) && !w.wipesWhenLost(v) && slices.Contains(v.Users, service) &&
 			len(w.completeCopiesOf(v)) == 0
 	})
@@ -240,18 +240,18 @@ func (w *world) awaitsFile(service string) bool {
 
 // separatedVolumes returns two live volumes that a service needs on one node, if they are on different ones. A request
 // for a single volume can cause that. The second is a group volume.
-func (w *world) separatedVolumes(service string) []services.VolumeSet {
+func (w *world) separatedVolumes(service string) []storage.VolumeSet {
 	if w.oracle == nil || w.hasDataPerNode() {
 		return nil
 	}
 	ids := w.volumeIDsOf(service)
-	live := slices.DeleteFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
-		return !slices.Contains(ids, v.Service) || (v.State != services.InUse && v.State != services.Waiting)
+	live := slices.DeleteFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
+		return !slices.Contains(ids, v.Service) || (v.State != storage.InUse && v.State != storage.Waiting)
 	})
 	for _, v := range live {
 		for _, other := range live {
 			if other.GroupVolume != "" && other.Agent != v.Agent {
-				return []services.VolumeSet{v, other}
+				return []storage.VolumeSet{v, other}
 			}
 		}
 	}
@@ -266,10 +266,10 @@ func (w *world) reuniteWriters() {
 			continue
 		}
 		w.request(func(s *services.Scheduler, now time.Time) error {
-			r := services.MoveRequest{
-				Kind: protection.Relocation, Service: pair[0].Service, Index: &pair[0].Index, Agent: pair[1].Agent,
+			r := storage.MoveRequest{
+				Kind: storage.Relocation, Service: pair[0].Service, Index: &pair[0].Index, Agent: pair[1].Agent,
 			}
-			_, err := s.StartMove(now, r, w.machines())
+			_, err := s.Storage().StartMove(now, r, w.machines())
 			return err
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -76,7 +77,7 @@ func (w *world) recordDefinitions() {
 			if a.Backup != nil && a.Backup.OnLoss == definition.RestoreOnLoss {
 				w.restoresOnLoss[id] = true
 				for _, mount := range a.GroupMounts() {
-					w.restoresOnLoss[services.GroupVolumeID(path.Dir(id), mount.Name)] = true
+					w.restoresOnLoss[storage.GroupVolumeID(path.Dir(id), mount.Name)] = true
 				}
 			}
 			m.sparse = m.sparse || !a.IsResident() || a.IsGlobal()
@@ -225,8 +226,8 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool, respond
 }
 
 func (w *world) scaledAway(a *attempt) bool {
-	return slices.ContainsFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
-		return v.Instance == a.instance() && v.State == services.Spare
+	return slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
+		return v.Instance == a.instance() && v.State == storage.Spare
 	})
 }
 

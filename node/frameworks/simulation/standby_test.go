@@ -7,7 +7,8 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 // copyState is what the model knows about a persistent volume that has had a complete pass.
@@ -36,7 +37,7 @@ func (w *world) readable(r placement.Reservation) (*node, *volume) {
 	if r.Role == "" {
 		return w.groupCopyAt(r)
 	}
-	switch n, list := w.directoriesOf(&services.Instance{Agent: r.Agent, Volumes: r.Volumes}); {
+	switch n, list := w.directoriesOf(&storage.Copy{Agent: r.Agent, Volumes: r.Volumes}); {
 	case n == nil || n.unmounted:
 		return nil, nil
 	case list == nil:
@@ -49,7 +50,7 @@ func (w *world) readable(r placement.Reservation) (*node, *volume) {
 // observeStandbys records which copies a user has given up by removing the field standby.
 func (w *world) observeStandbys() {
 	for _, v := range w.copies {
-		if a := w.scheduler().App(placement.ServiceOf(v.instance)); a != nil && a.Standby == nil {
+		if a := w.scheduler().Storage().App(placement.ServiceOf(v.instance)); a != nil && a.Standby == nil {
 			v.standby.expendable = true
 		}
 	}
@@ -70,8 +71,8 @@ func (w *world) recordPassReport(b *batch, r protection.PassReport) {
 
 // isListed reports whether the scheduler still wants a volume.
 func (w *world) isListed(v *volume) bool {
-	return slices.ContainsFunc(w.scheduler().Volumes(nil), func(set services.VolumeSet) bool {
-		return set.Instance == v.instance && set.State != services.Wiping
+	return slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(set storage.VolumeSet) bool {
+		return set.Instance == v.instance && set.State != storage.Wiping
 	})
 }
 
@@ -102,9 +103,9 @@ func (w *world) checkCopyErasure(v *volume, how string) {
 
 // giveUpCopies records that a user is deleting an index's retained volumes, which includes their standby copies.
 func (w *world) giveUpCopies(service string, index int) {
-	for _, set := range w.scheduler().Volumes(nil) {
+	for _, set := range w.scheduler().Storage().Volumes(nil) {
 		if v := w.created[set.Volumes[0].ID]; set.Service == service && set.CopyOf == index &&
-			set.State == services.Retained && v != nil && v.isStandby() {
+			set.State == storage.Retained && v != nil && v.isStandby() {
 			v.standby.expendable = true
 		}
 	}
@@ -118,9 +119,9 @@ func (w *world) checkRecoveryChoice(chosen, lost *volume) {
 	if chosen.content[0] != lost.content[0] {
 		w.fail("recovery-choice", "%s has never had the data of %s", chosen.instance, lost.instance)
 	}
-	for _, set := range w.scheduler().Volumes(nil) {
+	for _, set := range w.scheduler().Storage().Volumes(nil) {
 		_, v := w.readable(set.Reservation)
-		if set.State == services.Standby && !set.AsOf.IsZero() && v != nil && v.isStandby() && lost.continues(v) &&
+		if set.State == storage.Standby && !set.AsOf.IsZero() && v != nil && v.isStandby() && lost.continues(v) &&
 			v.standby.reported > chosen.lastWrite() {
 			w.fail("recovery-choice", "%s is older than %s", chosen.instance, v.instance)
 		}
@@ -129,27 +130,27 @@ func (w *world) checkRecoveryChoice(chosen, lost *volume) {
 
 // pendingStandby describes an instance that does not have exactly one standby copy, with all writes and on another node.
 func (w *world) pendingStandby() string {
-	all := w.scheduler().Volumes(nil)
+	all := w.scheduler().Storage().Volumes(nil)
 	for _, set := range all {
-		a := w.scheduler().App(set.Service)
-		if a == nil || set.State != services.InUse || slices.ContainsFunc(set.Users, w.awaitsFile) {
+		a := w.scheduler().Storage().App(set.Service)
+		if a == nil || set.State != storage.InUse || slices.ContainsFunc(set.Users, w.awaitsFile) {
 			continue
 		}
-		copies := slices.DeleteFunc(slices.Clone(all), func(c services.VolumeSet) bool {
-			return c.State != services.Standby || c.Service != set.Service || c.CopyOf != set.Index
+		copies := slices.DeleteFunc(slices.Clone(all), func(c storage.VolumeSet) bool {
+			return c.State != storage.Standby || c.Service != set.Service || c.CopyOf != set.Index
 		})
 		if a.Standby == nil && len(copies) == 0 {
 			continue
 		}
 		if a.Standby == nil || len(copies) != 1 {
-			return fmt.Sprintf("%s has %d standby copies: %+v", set.Instance, len(copies), w.scheduler().Standbys())
+			return fmt.Sprintf("%s has %d standby copies: %+v", set.Instance, len(copies), w.scheduler().Storage().Standbys())
 		}
 		if _, r, _ := placement.FindReservation(w.machines(), copies[0].Instance); r.Cost.ByName()["cpus"] > 0 {
 			return fmt.Sprintf("the standby copy of %s has more than volumes: %+v", set.Instance, r)
 		}
 		own, source := w.readable(set.Reservation)
 		if n, v := w.readable(copies[0].Reservation); v == nil || source == nil || n == own || !v.continues(source) {
-			return fmt.Sprintf("the standby copy of %s is not current: %+v", set.Instance, w.scheduler().Standbys())
+			return fmt.Sprintf("the standby copy of %s is not current: %+v", set.Instance, w.scheduler().Storage().Standbys())
 		}
 	}
 	return ""
@@ -159,10 +160,12 @@ func (w *world) pendingStandby() string {
 func (w *world) deleteAllData() string {
 	w.restoreNodes() // a drain may have waited for an instance
 	restored := slices.ContainsFunc(w.scenario.steps, func(s step) bool { return s.op == "recover" })
-	for _, v := range w.scheduler().Volumes(w.machines()) {
-		if v.State == services.Orphaned && (restored || w.wasGone(v.Agent)) {
+	for _, v := range w.scheduler().Storage().Volumes(w.machines()) {
+		if v.State == storage.Orphaned && (restored || w.wasGone(v.Agent)) {
 			w.instanceWiped(v.Instance)
-			w.request(func(s *services.Scheduler, now time.Time) error { return s.WipeVolumes(now, v.Instance, w.machines()) })
+			w.request(func(s *services.Scheduler, now time.Time) error {
+				return s.Storage().WipeVolumes(now, v.Instance, w.machines())
+			})
 		}
 	}
 	return w.deleteEverything()

@@ -7,8 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/restore"
 	"muster/offers/mesos"
 )
@@ -97,7 +99,7 @@ func (w *world) recordClaims(a *attempt) {
 		}
 		w.checkReservedPorts(c.latest, a)
 		c.agent, c.latest = a.agent, a
-		c.abandoned, c.deleted = c.abandoned || w.goneAgents[a.agent], w.scheduler().App(a.owner) == nil
+		c.abandoned, c.deleted = c.abandoned || w.goneAgents[a.agent], w.scheduler().Storage().App(a.owner) == nil
 	}
 }
 
@@ -119,7 +121,7 @@ func (w *world) checkReservedPorts(previous, next *attempt) {
 func (w *world) instanceWiped(id string) {
 	if w.oracle != nil {
 		w.oracle.deletable[id] = true
-		w.allowDeletion(func(v services.VolumeSet) bool { return v.Instance == id })
+		w.allowDeletion(func(v storage.VolumeSet) bool { return v.Instance == id })
 	}
 	for _, c := range w.claims {
 		c.wiped = c.wiped || c.instance == id
@@ -222,12 +224,12 @@ func (w *world) machines() (out []placement.Machine) {
 func (w *world) attachVolumes(st step) {
 	w.withWriters(func(b *batch) error {
 		s, service := w.scheduler(), st.args[0]
-		before := s.Volumes(w.machines())
-		free := slices.DeleteFunc(slices.Clone(before), func(v services.VolumeSet) bool {
-			return v.Service != service || v.State != services.Spare && v.State != services.Orphaned
+		before := s.Storage().Volumes(w.machines())
+		free := slices.DeleteFunc(slices.Clone(before), func(v storage.VolumeSet) bool {
+			return v.Service != service || v.State != storage.Spare && v.State != storage.Orphaned
 		})
 		if len(free) == 0 {
-			return services.ErrUnknown
+			return definition.ErrUnknown
 		}
 		chosen, index := free[st.number(1)%len(free)], st.number(2)
 		_, err := w.attachInPlace(b.now, chosen, restore.AttachRequest{Index: index})
@@ -237,12 +239,12 @@ func (w *world) attachVolumes(st step) {
 		for _, a := range w.byOwner[service] {
 			a.killAllowed = a.killAllowed || a.index() == st.args[2]
 		}
-		moved := slices.DeleteFunc(s.Volumes(nil), func(v services.VolumeSet) bool {
-			return v.Instance != chosen.Instance && !slices.ContainsFunc(before, func(old services.VolumeSet) bool {
+		moved := slices.DeleteFunc(s.Storage().Volumes(nil), func(v storage.VolumeSet) bool {
+			return v.Instance != chosen.Instance && !slices.ContainsFunc(before, func(old storage.VolumeSet) bool {
 				return old.Instance == v.Instance && old.Service == service && old.Index == index
 			})
 		})
-		if chosen.State == services.Orphaned {
+		if chosen.State == storage.Orphaned {
 			w.serviceModels[service].sparse = true
 		}
 		b.stored = append(b.stored, func() { w.moveData(moved) })
@@ -251,7 +253,7 @@ func (w *world) attachVolumes(st step) {
 }
 
 // moveData updates the model after a user has attached volumes to other instance indexes.
-func (w *world) moveData(sets []services.VolumeSet) {
+func (w *world) moveData(sets []storage.VolumeSet) {
 	var moved []*volume
 	for _, set := range sets {
 		for _, named := range set.Volumes {
@@ -276,8 +278,8 @@ func (w *world) moveData(sets []services.VolumeSet) {
 
 // wipeUnrestored wipes the instances that wait for a restore, as an operator without a backup would.
 func (w *world) wipeUnrestored() {
-	for _, v := range w.scheduler().Volumes(nil) {
-		if v.State == services.Lost {
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
+		if v.State == storage.Lost {
 			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
 		}
 	}
@@ -286,11 +288,11 @@ func (w *world) wipeUnrestored() {
 // wipeOrphans wipes the orphaned volumes of machines that were declared gone and came back, as an operator would. It
 // checks that no other volumes are orphaned.
 func (w *world) wipeOrphans() {
-	for _, v := range w.scheduler().Volumes(w.machines()) {
+	for _, v := range w.scheduler().Storage().Volumes(w.machines()) {
 		for _, c := range w.claims {
-			if v.State == services.Orphaned && c.instance == v.Instance && c.abandoned {
+			if v.State == storage.Orphaned && c.instance == v.Instance && c.abandoned {
 				w.request(func(s *services.Scheduler, now time.Time) error {
-					return s.WipeVolumes(now, v.Instance, w.machines())
+					return s.Storage().WipeVolumes(now, v.Instance, w.machines())
 				})
 				break
 			}

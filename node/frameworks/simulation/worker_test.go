@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/wire"
 )
@@ -77,7 +77,7 @@ func (w *world) doInBatch(ctx context.Context, f func(transfer.Catalog, time.Tim
 	var result error
 	stored := false
 	w.services.enqueue(func(b *batch) {
-		result = f(observedCatalog{w.scheduler(), w, b}, b.now)
+		result = f(observedCatalog{w.scheduler().Storage(), w, b}, b.now)
 		b.stored = append(b.stored, func() {
 			stored = true
 			w.workerTasks.wake()
@@ -92,13 +92,13 @@ func (w *world) doInBatch(ctx context.Context, f func(transfer.Catalog, time.Tim
 
 // observedCatalog tells the model what the worker reports.
 type observedCatalog struct {
-	*services.Scheduler
+	*storage.Catalog
 	w *world
 	b *batch
 }
 
 func (c observedCatalog) FinishPass(now time.Time, r protection.PassReport) {
-	c.Scheduler.FinishPass(now, r)
+	c.Catalog.FinishPass(now, r)
 	c.w.recordPassReport(c.b, r)
 }
 

@@ -7,7 +7,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/node/images"
 	"muster/node/volumes/csi"
 	"muster/offers/registry"

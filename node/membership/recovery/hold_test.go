@@ -10,7 +10,7 @@ import (
 	"muster/node/config"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/registry"
 )
 
@@ -75,12 +75,12 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 		for _, h := range s.HeldOperations() {
 			held = append(held, h.Kind)
 		}
-		for _, v := range s.Volumes(nil) {
+		for _, v := range s.Storage().Volumes(nil) {
 			volumes = append(volumes, v.Service+" "+v.State)
 		}
 		want := []string{"kubernetes", "kubernetes", "csi", "push", "wipe", "move", "restore", "deletion"}
-		if !slices.Equal(held, want) || len(s.Moves()) > 0 {
-			t.Errorf("leader %d holds %q and runs %d moves, want %q and none", leader, held, len(s.Moves()), want)
+		if !slices.Equal(held, want) || len(s.Storage().Moves()) > 0 {
+			t.Errorf("leader %d holds %q and runs %d moves, want %q and none", leader, held, len(s.Storage().Moves()), want)
 		}
 		if want := []string{"/db waiting", "/old spare"}; !slices.Equal(volumes, want) {
 			t.Errorf("leader %d has the volumes %q, want %q", leader, volumes, want)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )

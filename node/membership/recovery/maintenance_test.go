@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement/placementtest"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/recovery"
 	"muster/offers/mesos"
 	"muster/offers/mesos/maintenance"
 	"muster/offers/registry"
@@ -22,7 +22,7 @@ func mustApply(t *testing.T, state *registry.State, op *registry.Op) {
 }
 
 // recoverAndDiscard checks that a recovery reports one difference of a kind per remedy, which can only be discarded.
-func recoverAndDiscard(t *testing.T, state *registry.State, kind string, remedies ...string) []services.Difference {
+func recoverAndDiscard(t *testing.T, state *registry.State, kind string, remedies ...string) []recovery.Difference {
 	t.Helper()
 	if err := holdOperations(state, time.Now()); err != nil {
 		t.Fatal(err)
@@ -31,8 +31,8 @@ func recoverAndDiscard(t *testing.T, state *registry.State, kind string, remedie
 	if err != nil {
 		t.Fatal(err)
 	}
-	list := func() []services.Difference {
-		return slices.DeleteFunc(s.Differences(nil), func(d services.Difference) bool { return d.Kind != kind })
+	list := func() []recovery.Difference {
+		return slices.DeleteFunc(s.Differences(nil), func(d recovery.Difference) bool { return d.Kind != kind })
 	}
 	found := list()
 	if len(found) != len(remedies) {

@@ -10,7 +10,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/config"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/node/membership"
 	"muster/node/migrate"
 	"muster/node/rewind"

@@ -6,8 +6,8 @@ import (
 
 	"muster/node/config"
 	"muster/node/frameworks/placement/placementtest"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/recovery"
 	"muster/node/rewind"
 	"muster/offers/registry"
 )
@@ -38,7 +38,7 @@ func TestRecoveryExceedsTheEpochThatANodeHasProven(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if all := s.Differences(nil); !slices.ContainsFunc(all, func(d services.Difference) bool { return d.Kind == recovery.Rewind }) {
+	if all := s.Differences(nil); !slices.ContainsFunc(all, func(d recovery.Difference) bool { return d.Kind == recovery.Rewind }) {
 		t.Errorf("the differences %+v lack the notice", all)
 	}
 }

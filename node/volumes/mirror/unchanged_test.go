@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/isolatetest"
 )
 
 func TestIndexSuppliesTheAttributesOfUnchangedFilesOnly(t *testing.T) {
@@ -16,9 +18,7 @@ func TestIndexSuppliesTheAttributesOfUnchangedFilesOnly(t *testing.T) {
 	check(t, os.WriteFile(file, []byte("data"), 0o600))
 	setAttribute := func(value string) {
 		err := unix.Setxattr(file, "user.note", []byte(value), 0)
-		if errors.Is(err, unix.ENOTSUP) {
-			t.Skip("the file system has no extended attributes")
-		}
+		isolatetest.SkipUnless(t, !errors.Is(err, unix.ENOTSUP), "a file system with extended attributes")
 		check(t, err)
 	}
 	changeTime := func() unix.Timespec {

@@ -10,7 +10,7 @@ import (
 
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/spec"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/recovery"
 	"muster/offers/registry"
 )
 

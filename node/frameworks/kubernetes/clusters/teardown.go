@@ -80,7 +80,7 @@ func wipeVolumes(s *services.Scheduler, now time.Time, service string, agents []
 			if placement.ServiceOf(r.Instance) != service {
 				continue
 			}
-			if err := s.WipeVolumes(now, r.Instance, []placement.Machine{a.Machine}); err != nil {
+			if err := s.Storage().WipeVolumes(now, r.Instance, []placement.Machine{a.Machine}); err != nil {
 				return false, err
 			}
 			done = done && (a.Unresponsive || a.Machine.UnavailableReason() != "")

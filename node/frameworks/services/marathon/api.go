@@ -108,7 +108,7 @@ const storeTimeout = 30 * time.Second
 func (a *API) do(r *http.Request, f func(s *services.Scheduler, now time.Time) error) error {
 	ctx, cancel := context.WithTimeout(r.Context(), storeTimeout)
 	defer cancel()
-	return a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error { return s.WithPlainNames(f(s, now)) })
+	return a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error { return s.Storage().WithPlainNames(f(s, now)) })
 }
 
 func only(w http.ResponseWriter, methods ...string) error {

@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/composelabel"
 	"muster/offers/registry/gate"
 )
@@ -134,11 +135,11 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 }
 
 // visibleAsApp returns a predicate that reports whether a definition is listed under /v2/apps. Pods are listed only
-// with pods=true, a muster extension. The scheduler also has a definition for each group volume that it tracks.
+// with pods=true, a muster extension.
 func (a *API) visibleAsApp(r *http.Request) func(*definition.App) bool {
 	pods, g := flag(r, "pods", false), a.grant(r)
 	return func(d *definition.App) bool {
-		return d != nil && (d.Pod == nil || pods) && services.GroupVolumePath(d.ID) == "" && g.Covers(d.ID)
+		return d != nil && (d.Pod == nil || pods) && g.Covers(d.ID)
 	}
 }
 
@@ -213,7 +214,8 @@ func (a *API) updateApp(w http.ResponseWriter, r *http.Request, id string) error
 	}
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
 		old := s.App(id)
-		if old == nil && r.Method == http.MethodPatch || old != nil && services.GroupVolumePath(id) != "" {
+		isGroupVolume := storage.IsGroupVolume(id) && s.Storage().App(id) != nil
+		if old == nil && r.Method == http.MethodPatch || isGroupVolume {
 			return services.Update{}, unknown(id)
 		}
 		if old != nil && !a.visibleAsApp(r)(old) {

@@ -10,7 +10,8 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
@@ -56,13 +57,13 @@ type BackupStatus struct {
 
 // listBackups serves GET /v2/backups[?service=ID]. If a backup of that ID covers several volumes, it names them.
 func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
-	var all []services.BackupStatus
+	var all []storage.BackupStatus
 	var selects func(string) bool
 	var volumes []string
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		all, selects = s.Backups(), a.selection(r, s, false)
+		all, selects = s.Storage().Backups(), a.selection(r, s, false)
 		if name := r.URL.Query().Get("service"); name != "" {
-			volumes = s.WriterVolumeIDs(s.VolumeID(definition.Path(name, "/")))
+			volumes = s.Storage().WriterVolumeIDs(s.Storage().VolumeID(definition.Path(name, "/")))
 		}
 		return nil
 	}); err != nil {
@@ -72,7 +73,7 @@ func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 	for _, b := range all {
 		if selects(b.Service) {
 			out = append(out, BackupStatus{
-				b.Service, b.Index, b.Next, b.BackupResult, b.State == services.Lost, b.Restorable, b.Retry, b.Offline,
+				b.Service, b.Index, b.Next, b.BackupResult, b.State == storage.Lost, b.Restorable, b.Retry, b.Offline,
 			})
 		}
 	}
@@ -116,13 +117,13 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) backUpSources(
-	w http.ResponseWriter, r *http.Request, sources services.BackupSources, body BackupRequest, fromCopy bool,
+	w http.ResponseWriter, r *http.Request, sources storage.BackupSources, body BackupRequest, fromCopy bool,
 ) error {
 	var plan restore.Backup
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		request := body.planned(a.authorizer(r, s))
 		request.FromCopy = fromCopy
-		plan, err = restore.PlanBackup(request, s, sources.Volumes)
+		plan, err = restore.PlanBackup(request, s.Storage(), sources.Volumes)
 		return err
 	}); err != nil {
 		return err

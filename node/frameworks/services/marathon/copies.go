@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
@@ -42,7 +43,7 @@ func (a *API) checkOrphan(w http.ResponseWriter, r *http.Request, id string, ind
 		return err
 	}
 	v, _, err := a.copyToRead(r, placement.ServiceOf(id), id)
-	if err != nil || v.State != services.Orphaned || !v.IsPassive() {
+	if err != nil || v.State != storage.Orphaned || !v.IsPassive() {
 		return nil // the attachment rejects such a request in its own words
 	}
 
@@ -50,48 +51,48 @@ func (a *API) checkOrphan(w http.ResponseWriter, r *http.Request, id string, ind
 	defer cancel()
 	v.Damage, err = a.info.Volumes.FindDamage(ctx, v.Reservation, nil)
 	if err != nil {
-		warn(w, []string{fmt.Sprintf("the copy %s is used without a complete check: %v", services.CopyID(id),
+		warn(w, []string{fmt.Sprintf("the copy %s is used without a complete check: %v", storage.CopyID(id),
 			cmp.Or(ctx.Err(), err))})
 	}
 	if v.Damage == "" {
 		return r.Context().Err()
 	}
 	return invalid("/", "%s. For the other copies and the backups, see `muster volume show %s`. To use the damaged copy "+
-		"anyway, run `muster volume recover %s --index %d --force`", services.DescribeDamage(v), v.Service,
-		services.CopyID(id), index)
+		"anyway, run `muster volume recover %s --index %d --force`", storage.DescribeDamage(v), v.Service,
+		storage.CopyID(id), index)
 }
 
 // copyToRead authorizes reading a copy. It also returns the copy's service, or a placeholder if that was deleted.
-func (a *API) copyToRead(r *http.Request, service, id string) (services.VolumeSet, *definition.App, error) {
-	var v services.VolumeSet
+func (a *API) copyToRead(r *http.Request, service, id string) (storage.VolumeSet, *definition.App, error) {
+	var v storage.VolumeSet
 	var owner *definition.App
 	machines := a.currentMachines(r)
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err = a.mayUseVolumes(r, s, "back up", service); err == nil {
-			owner = cmp.Or(s.App(service), &definition.App{ID: service})
-			v, err = s.CopyToRead(service, id, machines)
+			owner = cmp.Or(s.Storage().App(service), &definition.App{ID: service})
+			v, err = s.Storage().CopyToRead(service, id, machines)
 		}
 		return err
 	}); err != nil {
-		return services.VolumeSet{}, nil, err // the function may still be writing
+		return storage.VolumeSet{}, nil, err // the function may still be writing
 	}
 	return v, owner, nil
 }
 
 // fallbackCopy returns the instance ID of an instance's standby copy if its own volumes are unavailable, and else "".
 func (a *API) fallbackCopy(w http.ResponseWriter, r *http.Request, service string, index *int) (string, error) {
-	var current, newest services.VolumeSet
+	var current, newest storage.VolumeSet
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		current, newest = s.FallbackCopy(service, index)
+		current, newest = s.Storage().FallbackCopy(service, index)
 		return a.mayUseVolumes(r, s, "back up", service)
 	}); err != nil {
 		return "", err
 	}
-	if newest.Instance == "" || current.State != services.Lost && a.info.Volumes.Available(r.Context(), current.Reservation) {
+	if newest.Instance == "" || current.State != storage.Lost && a.info.Volumes.Available(r.Context(), current.Reservation) {
 		return "", nil
 	}
 	warn(w, []string{fmt.Sprintf("the volume on %s is unavailable, so this is a backup of its copy %s on %s, from %s",
-		current.Host, services.CopyID(newest.Instance), newest.Host, newest.AsOf.UTC().Format(time.RFC3339))})
+		current.Host, storage.CopyID(newest.Instance), newest.Host, newest.AsOf.UTC().Format(time.RFC3339))})
 	return newest.Instance, nil
 }
 
@@ -115,7 +116,7 @@ func (a *API) backUpCopy(w http.ResponseWriter, r *http.Request, service string,
 
 	var plan restore.Backup
 	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) error {
-		plan = restore.PlanBackupOfCopy(body.planned(a.authorizer(r, s)), s, v)
+		plan = restore.PlanBackupOfCopy(body.planned(a.authorizer(r, s)), s.Storage(), v)
 		return nil
 	}); err != nil {
 		return err
@@ -124,7 +125,7 @@ func (a *API) backUpCopy(w http.ResponseWriter, r *http.Request, service string,
 }
 
 // storeForCopy returns the place to which a copy's node may write its backup.
-func (a *API) storeForCopy(r *http.Request, v services.VolumeSet, owner *definition.App, body BackupRequest) (*wire.Store, error) {
+func (a *API) storeForCopy(r *http.Request, v storage.VolumeSet, owner *definition.App, body BackupRequest) (*wire.Store, error) {
 	if err := a.confineBackup(r, owner, body.To, body.Secret); err != nil {
 		return nil, err
 	}
@@ -132,9 +133,9 @@ func (a *API) storeForCopy(r *http.Request, v services.VolumeSet, owner *definit
 	if err != nil {
 		return nil, err
 	}
-	if b := owner.Backup; b != nil && v.State != services.Standby && path.Clean(location) == path.Clean(b.To) {
+	if b := owner.Backup; b != nil && v.State != storage.Standby && path.Clean(location) == path.Clean(b.To) {
 		return nil, invalid("/to", "in backup.to, a restore could mistake the %s copy %s for the latest data: "+
-			"give a file, or another place", v.State, services.CopyID(v.Instance))
+			"give a file, or another place", v.State, storage.CopyID(v.Instance))
 	}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
 		if secret != "" && !takesBackups(s, owner, v.Agent) {
@@ -170,18 +171,18 @@ func (a *API) verifyCopy(w http.ResponseWriter, r *http.Request, body VerifyRequ
 func (a *API) confirmMove(w http.ResponseWriter, r *http.Request) error {
 	response := map[string]string{"id": r.PathValue("id")}
 	if err := a.withMove(r, func(s *services.Scheduler, now time.Time) error {
-		err := s.ConfirmMove(now, r.PathValue("id"))
-		if !errors.Is(err, services.ErrDiverged) {
+		err := s.Storage().ConfirmMove(now, r.PathValue("id"))
+		if !errors.Is(err, storage.ErrDiverged) {
 			return err
 		}
-		m, err := s.MoveByID(r.PathValue("id"))
+		m, err := s.Storage().MoveByID(r.PathValue("id"))
 		response["keptInstanceId"] = m.Secondary.ID()
 		return err
 	}); err != nil {
 		return err
 	}
 	if kept := response["keptInstanceId"]; kept != "" {
-		warn(w, []string{services.DescribeDiverged(kept)})
+		warn(w, []string{storage.DescribeDiverged(kept)})
 	}
 	return write(w, http.StatusOK, response)
 }

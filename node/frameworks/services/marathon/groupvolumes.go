@@ -63,7 +63,7 @@ func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
 func (a *API) otherVolumesOfWriters(r *http.Request, v wire.GroupVolume) ([]string, error) {
 	var names []string
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		names = s.OtherVolumesOfWriters(v.BackupID())
+		names = s.Storage().OtherVolumesOfWriters(v.BackupID())
 		return nil
 	}); err != nil {
 		return nil, err // the function may still be writing

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // measureTimeout limits how long an update waits for nodes to measure the volumes that it shrinks.
@@ -18,7 +19,7 @@ const measureTimeout = 25 * time.Second
 // inspection supplies an update with the state of the nodes, which the scheduler's goroutine cannot fetch itself.
 type inspection struct {
 	nodes   *services.VolumeNodes
-	measure []services.VolumeSet
+	measure []storage.VolumeSet
 }
 
 var errNeedsInspection = errors.New("the nodes must be inspected first")

@@ -16,7 +16,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
@@ -66,13 +67,13 @@ type Move struct {
 	AgentID   string `json:"agentId"`
 	Together  string `json:"together,omitempty"` // the same for the moves that switch at the same time
 
-	Progress     wire.Progress       `json:"progress,omitzero"`
-	AwaitsUpload bool                `json:"awaitsUpload,omitempty"`
-	Waiting      string              `json:"waiting,omitempty"`
-	Error        string              `json:"error,omitempty"`
-	Transfer     protection.Transfer `json:"transfer,omitzero"`
-	Retained     string              `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
-	Warning      string              `json:"warning,omitempty"`
+	Progress     wire.Progress    `json:"progress,omitzero"`
+	AwaitsUpload bool             `json:"awaitsUpload,omitempty"`
+	Waiting      string           `json:"waiting,omitempty"`
+	Error        string           `json:"error,omitempty"`
+	Transfer     storage.Transfer `json:"transfer,omitzero"`
+	Retained     string           `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
+	Warning      string           `json:"warning,omitempty"`
 
 	Started  time.Time `json:"startedAt"`
 	Stopped  time.Time `json:"stoppedAt,omitzero"`
@@ -80,18 +81,18 @@ type Move struct {
 }
 
 // Active reports whether the move is still in progress.
-func (m Move) Active() bool { return m.Phase != protection.Switched && m.Phase != protection.Failed }
+func (m Move) Active() bool { return m.Phase != storage.Switched && m.Phase != storage.Failed }
 
-func (a *API) moveOf(m protection.Move) Move {
+func (a *API) moveOf(m storage.Move) Move {
 	out := Move{
 		ID: m.ID, Kind: m.Kind, Service: m.Service, Index: m.Index, Phase: m.Phase, Reverting: m.Reverting,
 		FromHost: m.FromHost, Host: m.Host, AgentID: m.Agent, Waiting: m.Waiting, Error: m.Error, Transfer: m.Transfer,
 		Started: m.Started, Stopped: m.Stopped, Together: m.Together,
 	}
-	if m.Phase == protection.Sealed {
-		out.Phase = protection.Finalizing
+	if m.Phase == storage.Sealed {
+		out.Phase = storage.Finalizing
 	}
-	if m.Phase == protection.Switched || m.Reverting {
+	if m.Phase == storage.Switched || m.Reverting {
 		if out.Finished = m.Finished; m.Secondary != nil {
 			out.Retained = m.Secondary.ID()
 		}
@@ -111,9 +112,9 @@ func (a *API) moveOf(m protection.Move) Move {
 func (a *API) selection(r *http.Request, s *services.Scheduler, companions bool) func(id string) bool {
 	var only map[string]bool
 	if name := r.URL.Query().Get("service"); name != "" {
-		id := s.VolumeID(definition.Path(name, "/"))
+		id := s.Storage().VolumeID(definition.Path(name, "/"))
 		if only = map[string]bool{id: true}; flag(r, "related", false) {
-			only = s.RelatedIDs(id, companions)
+			only = s.Storage().RelatedIDs(id, companions)
 		}
 	}
 	return func(id string) bool { return (only == nil || only[id]) && a.grant(r).Covers(id) }
@@ -121,10 +122,10 @@ func (a *API) selection(r *http.Request, s *services.Scheduler, companions bool)
 
 // listMoves serves GET /v2/moves[?service=ID].
 func (a *API) listMoves(w http.ResponseWriter, r *http.Request) error {
-	var all []protection.Move
+	var all []storage.Move
 	var selects func(string) bool
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		all, selects = s.Moves(), a.selection(r, s, true)
+		all, selects = s.Storage().Moves(), a.selection(r, s, true)
 		return nil
 	}); err != nil {
 		return err
@@ -153,7 +154,7 @@ func (a *API) decodeTransfer(r *http.Request, into any) error {
 
 // mayUseVolumes checks that the caller may change a service. That lets it read and write the volumes anyway.
 func (a *API) mayUseVolumes(r *http.Request, s *services.Scheduler, verb, service string) error {
-	owner := cmp.Or(s.App(service), &definition.App{ID: service})
+	owner := cmp.Or(s.Storage().App(service), &definition.App{ID: service})
 	if err := a.may(r, verb+" the volumes of service "+service, owner); err != nil {
 		return err
 	}
@@ -172,28 +173,28 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	feature.ReportChanged(r.Context(), body.Service)
-	request := services.MoveRequest{
-		Kind: cmp.Or(body.Kind, protection.Relocation), Service: definition.Path(body.Service, "/"), Index: body.Index,
+	request := storage.MoveRequest{
+		Kind: cmp.Or(body.Kind, storage.Relocation), Service: definition.Path(body.Service, "/"), Index: body.Index,
 		Agent: body.AgentID, WithinQuota: a.grant(r).Group != "",
 	}
 	switch {
-	case request.Kind != protection.Relocation && request.Kind != protection.Restore && request.Kind != protection.Recovery:
+	case request.Kind != storage.Relocation && request.Kind != storage.Restore && request.Kind != storage.Recovery:
 		return invalid("/kind", "got %.40q, but must be move, restore or recovery", body.Kind)
-	case request.Kind != protection.Restore && body.From+body.Secret+body.KeySecret+body.Upload != "":
+	case request.Kind != storage.Restore && body.From+body.Secret+body.KeySecret+body.Upload != "":
 		return invalid("/kind", "from, secret, keySecret and upload apply only to a restore")
-	case request.Kind != protection.Recovery && body.Force:
+	case request.Kind != storage.Recovery && body.Force:
 		return invalid("/force", "applies only to a recovery, but the kind is %q", request.Kind)
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	case body.Upload == "" && len(body.Head) > 0:
 		return invalid("/head", "applies only to an uploaded file")
-	case request.Kind != protection.Restore && body.Host != "":
+	case request.Kind != storage.Restore && body.Host != "":
 		return invalid("/host", "got %.100q, but it applies only to a restore", body.Host)
 	}
-	if request.Kind == protection.Restore {
+	if request.Kind == storage.Restore {
 		return a.startRestore(w, r, body)
 	}
-	if request.Kind == protection.Recovery {
+	if request.Kind == storage.Recovery {
 		request.OnDamage = protection.DamagePolicy(body.Force)
 		m, err := a.startFromCopy(w, r, request)
 		if err != nil {
@@ -202,12 +203,12 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return write(w, http.StatusOK, a.moveOf(m))
 	}
 	machines := a.currentMachines(r)
-	var m protection.Move
+	var m storage.Move
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
-		request.Service = s.VolumeID(request.Service)
+		request.Service = s.Storage().VolumeID(request.Service)
 		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, request.Kind, id) }
 		if err = request.Authorize(request.Service); err == nil {
-			m, err = s.StartMove(now, request, machines)
+			m, err = s.Storage().StartMove(now, request, machines)
 		}
 		return err
 	}); err != nil {
@@ -218,47 +219,47 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 
 // startFromCopy starts a recovery or an attachment. It first asks the nodes for the volumes that it would replace.
 func (a *API) startFromCopy(
-	w http.ResponseWriter, r *http.Request, request services.MoveRequest,
-) (protection.Move, error) {
-	var probed []services.VolumeSet
+	w http.ResponseWriter, r *http.Request, request storage.MoveRequest,
+) (storage.Move, error) {
+	var probed []storage.VolumeSet
 	authorize := func(s *services.Scheduler) error {
-		request.Service = s.VolumeID(request.Service)
+		request.Service = s.Storage().VolumeID(request.Service)
 		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, "change", id) }
 		return request.Authorize(request.Service)
 	}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err = authorize(s); err == nil {
-			probed, err = restore.VolumesToProbe(request, s)
+			probed, err = restore.VolumesToProbe(request, s.Storage())
 		}
 		return err
 	}); err != nil {
-		return protection.Move{}, err
+		return storage.Move{}, err
 	}
 	request.AllUnavailable = a.findUnavailable(r.Context(), probed)
 	if err := r.Context().Err(); err != nil { // a canceled check says nothing about the node
-		return protection.Move{}, err
+		return storage.Move{}, err
 	}
 	machines := a.currentMachines(r)
 	if err := a.learnCopies(r.Context(), machines); err != nil {
-		return protection.Move{}, err
+		return storage.Move{}, err
 	}
-	var m protection.Move
+	var m storage.Move
 	var warnings []string
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		if err = authorize(s); err == nil {
-			m, err = s.StartMove(now, request, machines)
-			warnings = s.DamageWarnings(m.ID)
+			m, err = s.Storage().StartMove(now, request, machines)
+			warnings = s.Storage().DamageWarnings(m.ID)
 		}
 		return err
 	}); err != nil {
-		return protection.Move{}, err
+		return storage.Move{}, err
 	}
 	warn(w, append(describeOldTasks(probed, request.AllUnavailable), warnings...))
 	return m, nil
 }
 
 // findUnavailable returns the instance IDs of the volumes that their nodes fail to confirm.
-func (a *API) findUnavailable(ctx context.Context, all []services.VolumeSet) []string {
+func (a *API) findUnavailable(ctx context.Context, all []storage.VolumeSet) []string {
 	ids := make([]string, len(all))
 	var checks sync.WaitGroup
 	for n, v := range all {
@@ -275,11 +276,11 @@ func (a *API) findUnavailable(ctx context.Context, all []services.VolumeSet) []s
 // withMove authorizes a request for the move in its path, and calls f on the scheduler's goroutine.
 func (a *API) withMove(r *http.Request, f func(*services.Scheduler, time.Time) error) error {
 	return a.do(r, func(s *services.Scheduler, now time.Time) error {
-		m, err := s.MoveByID(r.PathValue("id"))
+		m, err := s.Storage().MoveByID(r.PathValue("id"))
 		if err != nil {
 			return err
 		}
-		for _, id := range s.MovesWith(m) {
+		for _, id := range s.Storage().MovesWith(m) {
 			if err := a.mayUseVolumes(r, s, "change", id); err != nil {
 				return err
 			}
@@ -288,11 +289,11 @@ func (a *API) withMove(r *http.Request, f func(*services.Scheduler, time.Time) e
 	})
 }
 
-type moveChange func(s *services.Scheduler, now time.Time, id string, machines []placement.Machine) error
+type moveChange func(c *storage.Catalog, now time.Time, id string, machines []placement.Machine) error
 
-func withoutMachines(change func(*services.Scheduler, time.Time, string) error) moveChange {
-	return func(s *services.Scheduler, now time.Time, id string, _ []placement.Machine) error {
-		return change(s, now, id)
+func withoutMachines(change func(*storage.Catalog, time.Time, string) error) moveChange {
+	return func(c *storage.Catalog, now time.Time, id string, _ []placement.Machine) error {
+		return change(c, now, id)
 	}
 }
 
@@ -300,7 +301,7 @@ func (a *API) changeMove(change moveChange) feature.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		machines, id := a.currentMachines(r), r.PathValue("id")
 		if err := a.withMove(r, func(s *services.Scheduler, now time.Time) error {
-			return change(s, now, id, machines)
+			return change(s.Storage(), now, id, machines)
 		}); err != nil {
 			return err
 		}
@@ -312,8 +313,8 @@ func (a *API) changeMove(change moveChange) feature.Handler {
 func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
 	ids := []string{r.PathValue("id")}
 	if err := a.withMove(r, func(s *services.Scheduler, _ time.Time) error {
-		named, err := s.MoveByID(ids[0])
-		for _, m := range s.Moves() {
+		named, err := s.Storage().MoveByID(ids[0])
+		for _, m := range s.Storage().Moves() {
 			if m.Together != "" && m.Together == named.Together && m.ID != named.ID && m.Upload != "" {
 				ids = append(ids, m.ID)
 			}

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/storage"
 	"muster/node/problems"
 )
 
@@ -23,12 +24,12 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		observed = NewObservation(s, now)
 		seen = a.observeVolumes(s, machines)
-		seen.MapVolumeNames(s.PlainNames)
+		seen.MapVolumeNames(s.Storage().PlainNames)
 		for _, c := range s.Colocations(now, machines) {
 			seen.Colocations = append(seen.Colocations, problems.Colocation(c))
 		}
-		seen.GroupVolumes = s.TrackedVolumeNames()
-		for _, v := range s.SplitVolumes() {
+		seen.GroupVolumes = s.Storage().TrackedVolumeNames()
+		for _, v := range s.Storage().SplitVolumes() {
 			seen.SplitVolumes = append(seen.SplitVolumes, problems.SplitVolume(v))
 		}
 		return nil
@@ -99,56 +100,56 @@ func (a assessment) backoffGrewTwice() bool {
 }
 
 func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine) (d problems.Data) {
-	all := s.Backups()
+	all := s.Storage().Backups()
 	keyErrors := a.info.Volumes.CheckKeys(all)
 	for _, b := range all {
-		if b.Agent == services.UnknownAgent && b.Host == b.Agent { // only its backups are known
+		if b.Agent == storage.UnknownAgent && b.Host == b.Agent { // only its backups are known
 			b.Host = ""
 		}
 		d.Backups = append(d.Backups, problems.Backup{
-			Service: b.Service, Index: b.Index, Due: b.Due, Lost: b.State == services.Lost,
+			Service: b.Service, Index: b.Index, Due: b.Due, Lost: b.State == storage.Lost,
 			Time: b.Time, Failed: b.Failed, Error: b.Error, Warning: b.Warning,
 			SameDisk: b.SameDisk, Offline: b.Offline, KeyError: keyErrors[b.Service], Agent: b.Agent, Host: b.Host,
 		})
 		delete(keyErrors, b.Service) // one problem for the whole service
-		if b.State == services.Lost {
-			loss, last := s.ExplainLoss(b.Service, b.Index), &d.Backups[len(d.Backups)-1]
+		if b.State == storage.Lost {
+			loss, last := s.Storage().ExplainLoss(b.Service, b.Index), &d.Backups[len(d.Backups)-1]
 			last.Error, last.Remedy, last.Spare = loss.Cause, loss.Remedy, loss.Spare
 		}
 	}
 	diverged := map[string]bool{} // by instance ID and by the ID of the orphan's difference
-	for _, v := range s.DivergedCopies() {
-		diverged[v.Instance], diverged[recovery.DifferenceID(services.Orphan, v.Instance)] = true, true
-		if !s.VolumeIsDown(v.Service, v.CopyOf) { // otherwise it may be the only copy
+	for _, v := range s.Storage().DivergedCopies() {
+		diverged[v.Instance], diverged[recovery.DifferenceID(recovery.Orphan, v.Instance)] = true, true
+		if !s.Storage().VolumeIsDown(v.Service, v.CopyOf) { // otherwise it may be the only copy
 			d.DivergedCopies = append(d.DivergedCopies, problems.DivergedCopy{
-				Service: v.Service, ID: services.CopyID(v.Instance), Index: v.CopyOf, Host: v.Host, Time: v.AsOf,
+				Service: v.Service, ID: storage.CopyID(v.Instance), Index: v.CopyOf, Host: v.Host, Time: v.AsOf,
 			})
 		}
 	}
-	for _, r := range s.Readiness() {
+	for _, r := range s.Storage().Readiness() {
 		if !r.Repaired.IsZero() {
 			d.RepairedCopies = append(d.RepairedCopies, problems.RepairedCopy{
-				Service: r.Service, ID: services.CopyID(r.Copy), Index: r.Index, Host: r.Host, Time: r.Repaired,
+				Service: r.Service, ID: storage.CopyID(r.Copy), Index: r.Index, Host: r.Host, Time: r.Repaired,
 			})
 		}
 		if r.Remedy != "" {
 			d.UnreadyCopies = append(d.UnreadyCopies, problems.UnreadyCopy{
-				Service: r.Service, ID: services.CopyID(r.Copy), Index: r.Index, Obstacle: r.Obstacle, Remedy: r.Remedy,
+				Service: r.Service, ID: storage.CopyID(r.Copy), Index: r.Index, Obstacle: r.Obstacle, Remedy: r.Remedy,
 				Grace: r.Grace, GlobalHost: r.GlobalHost,
 			})
 		}
 	}
-	for _, stored := range s.Moves() {
+	for _, stored := range s.Storage().Moves() {
 		m := a.moveOf(stored)
-		if m.Retained != "" && s.VolumeIsDown(m.Service, m.Index) || diverged[m.Retained] && m.Warning == "" {
+		if m.Retained != "" && s.Storage().VolumeIsDown(m.Service, m.Index) || diverged[m.Retained] && m.Warning == "" {
 			continue // deleting it is not routine
 		}
 		d.Moves = append(d.Moves, problems.Move{
 			Service: m.Service, Index: m.Index, Kind: m.Kind, Phase: m.Phase, FromHost: m.FromHost,
-			Error: m.Error, Warning: m.Warning, Retained: services.CopyID(m.Retained),
+			Error: m.Error, Warning: m.Warning, Retained: storage.CopyID(m.Retained),
 		})
 	}
-	for _, st := range s.Standbys() {
+	for _, st := range s.Storage().Standbys() {
 		d.Standbys = append(d.Standbys, problems.Standby(st))
 	}
 	for _, x := range s.Differences(machines) {

@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/problems"
 )
 
@@ -38,8 +39,8 @@ func NewObservation(s *services.Scheduler, now time.Time) *Observation {
 
 	for _, d := range s.Degraded() {
 		o.shortfalls[d.ID] = d.Reason
-		if services.GroupVolumePath(d.ID) != "" {
-			volume := problems.Service{ID: s.PlainNames(d.ID), Shortfall: s.PlainNames(d.Reason)}
+		if storage.GroupVolumePath(d.ID) != "" {
+			volume := problems.Service{ID: s.Storage().PlainNames(d.ID), Shortfall: s.Storage().PlainNames(d.Reason)}
 			o.degradedVolumes = append(o.degradedVolumes, volume)
 		}
 	}

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // describeOldTasks returns a warning for each node that has failed to confirm the volumes that a copy replaces. The copy
 // is used without waiting for the tasks there. unavailable is a result of findUnavailable.
-func describeOldTasks(replaced []services.VolumeSet, unavailable []string) (warnings []string) {
+func describeOldTasks(replaced []storage.VolumeSet, unavailable []string) (warnings []string) {
 	for _, v := range replaced {
-		if v.State == services.Spare || !slices.Contains(unavailable, v.Instance) {
+		if v.State == storage.Spare || !slices.Contains(unavailable, v.Instance) {
 			continue
 		}
 		text := fmt.Sprintf("the old task may still run on %s, and write to its previous volumes. "+
@@ -24,11 +25,11 @@ func describeOldTasks(replaced []services.VolumeSet, unavailable []string) (warn
 }
 
 // replacedVolumes returns the volumes whose tasks an attachment without a move stops.
-func replacedVolumes(s *services.Scheduler, parts []services.RestorePart) (replaced []services.VolumeSet) {
+func replacedVolumes(s *services.Scheduler, parts []storage.RestorePart) (replaced []storage.VolumeSet) {
 	for _, p := range parts {
-		v, err := s.CurrentVolumes(p.Service, &p.Index)
+		v, err := s.Storage().CurrentVolumes(p.Service, &p.Index)
 		hasVolumes := err == nil && v.Instance != "" // the attachment rejects an invalid index in its own words
-		if hasVolumes && v.Instance != p.Copy && v.State != services.Lost {
+		if hasVolumes && v.Instance != p.Copy && v.State != storage.Lost {
 			replaced = append(replaced, v)
 		}
 	}

@@ -5,16 +5,16 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 func TestEachUnresponsiveNodeWithAnOldTaskGetsOneWarning(t *testing.T) {
-	on := func(host, id, state string) services.VolumeSet {
-		return services.VolumeSet{Reservation: placement.Reservation{Instance: id, Host: host}, State: state}
+	on := func(host, id, state string) storage.VolumeSet {
+		return storage.VolumeSet{Reservation: placement.Reservation{Instance: id, Host: host}, State: state}
 	}
-	replaced := []services.VolumeSet{
-		on("cut-off", "db", services.InUse), on("cut-off", "wal", services.Waiting),
-		on("reachable", "files", services.InUse), on("idle", "spare", services.Spare),
+	replaced := []storage.VolumeSet{
+		on("cut-off", "db", storage.InUse), on("cut-off", "wal", storage.Waiting),
+		on("reachable", "files", storage.InUse), on("idle", "spare", storage.Spare),
 	}
 	got := describeOldTasks(replaced, []string{"db", "wal", "spare"})
 	if len(got) != 1 || !strings.Contains(got[0], "the old task may still run on cut-off") {

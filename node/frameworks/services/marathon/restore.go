@@ -10,7 +10,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
@@ -28,14 +28,14 @@ func (a *API) startRestore(w http.ResponseWriter, r *http.Request, body MoveRequ
 	for {
 		machines := a.currentMachines(r)
 		var plan restore.Decision
-		var m protection.Move
+		var m storage.Move
 		if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
 			request.Access = restoreAccess{a, r, s}
-			plan, err = restore.Plan(request, s, fetched)
+			plan, err = restore.Plan(request, s.Storage(), fetched)
 			if err != nil || plan.Need != nil {
 				return err
 			}
-			m, err = s.StartMove(now, plan.Move, machines)
+			m, err = s.Storage().StartMove(now, plan.Move, machines)
 			return err
 		}); err != nil {
 			return err

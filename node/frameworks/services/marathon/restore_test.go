@@ -71,7 +71,7 @@ func expectRestore(t *testing.T, api *API, fields string, status int, response s
 		exchange{"POST /v2/moves", `{"kind":"restore",` + fields + `}`, status, response})
 	var got []string
 	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
-		moves := s.Moves()
+		moves := s.Storage().Moves()
 		for _, m := range moves {
 			got = append(got, m.Service+" "+m.Archive)
 			if len(moves) > 1 && (m.Together == "" || m.Together != moves[0].Together) {
@@ -86,7 +86,7 @@ func expectRestore(t *testing.T, api *API, fields string, status int, response s
 }
 
 func TestBackupSelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
-	stop := func(i *services.Instance) { i.Spare = i.Service == "/shop/db" }
+	stop := func(i *storedCopy) { i.Spare = i.Service == "/shop/db" }
 	for _, volume := range []string{"/shop/db", "/shop/files"} {
 		both := func(directory string, day int) []string {
 			return []string{"/shop/@files " + directory + filesBackup(day), "/shop/db " + directory + dbBackup(day)}
@@ -109,11 +109,11 @@ func TestBackupSelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
 }
 
 func TestLatestBackupsOfAStoppedWriterMustMatch(t *testing.T) {
-	api := apiWithWriter(t, `"instances":0,`+dailyBackup, func(i *services.Instance) { i.Spare = i.Service == "/shop/db" })
+	api := apiWithWriter(t, `"instances":0,`+dailyBackup, func(i *storedCopy) { i.Spare = i.Service == "/shop/db" })
 	expectRestore(t, api, `"serviceId":"/shop/db"`, 200, "", "/shop/@files /backups", "/shop/db /backups")
 	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
 		for id, other := range map[string]string{"/shop/db": "/shop/@files", "/shop/@files": "/shop/db"} {
-			if got := s.RestoredWith(id, 0); len(got) != 1 || got[0].Service != other {
+			if got := s.Storage().RestoredWith(id, 0); len(got) != 1 || got[0].Service != other {
 				t.Errorf("%s is matched with %+v, want %s", id, got, other)
 			}
 		}
@@ -144,7 +144,7 @@ func TestRestoreOfOneOfAWritersVolumesIsNeverAPlainSuccess(t *testing.T) {
 
 		expectRestore(t, apiWithGroupVolume(t), fields+`,"groupVolumes":false`, 200, warning, restored)
 		expectRestore(t, apiWithWriter(t, `"instances":0,`+dailyBackup, nil), fields, 200, warning, restored)
-		lose := func(i *services.Instance) { i.Lost = true }
+		lose := func(i *storedCopy) { i.Lost = true }
 		expectRestore(t, apiWithWriter(t, dailyBackup, lose), fields, 422, "--single-volume")
 		expectRestore(t, apiWithWriter(t, `"instances":0,`+dailyBackup, lose), fields, 200, warning, restored)
 		expectRestore(t, apiWithWriter(t, `"instances":1`, nil), fields, 200, warning, restored)

@@ -13,6 +13,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/archive"
 )
 
@@ -66,7 +67,7 @@ func TestUnusableArchiveStartsNoRestore(t *testing.T) {
 const download = `{"serviceId":"/shop/db","download":true}`
 
 func TestDownloadWithoutAllVolumesIsRejected(t *testing.T) {
-	lost := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = i.Service == "/shop/@files" })
+	lost := apiWithWriter(t, dailyBackup, func(i *storedCopy) { i.Lost = i.Service == "/shop/@files" })
 	expect(t, lost, exchange{"POST /v2/backups", download, 422, "/shop/files (it is unavailable)"})
 }
 
@@ -80,7 +81,7 @@ func TestLimitedUserCannotReachAProtectedVolumeThroughAnArchive(t *testing.T) {
 }
 
 func TestDownloadOfVolumesOnTwoNodesIsRejected(t *testing.T) {
-	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) {
+	api := apiWithWriter(t, dailyBackup, func(i *storedCopy) {
 		if i.Service == "/shop/@files" {
 			i.Agent = "namesake"
 		}
@@ -89,12 +90,12 @@ func TestDownloadOfVolumesOnTwoNodesIsRejected(t *testing.T) {
 }
 
 func TestUndatedCopyOfALostVolumeIsNotAttachedAlone(t *testing.T) {
-	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = true })
+	api := apiWithWriter(t, dailyBackup, func(i *storedCopy) { i.Lost = true })
 	api.info.Volumes = nil // no node can be asked
 	id := placement.InstanceID("/shop/@files", "00000000-0000-4000-8000-000000000002")
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
 		s.Tick(now)
-		return s.RecallCopy(now, id, "a", 0)
+		return s.Storage().RecallCopy(now, id, "a", 0)
 	})
 	expect(t, api, exchange{"POST /v2/volumes/" + id + "/attach?index=0", "", 422, "from different times"})
 }
@@ -105,10 +106,10 @@ func TestRejectedUploadWithoutAManifestMentionsTheField(t *testing.T) {
 }
 
 func TestVolumeThatHasOnlyBackupsIsOnNoNode(t *testing.T) {
-	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) {
+	api := apiWithWriter(t, dailyBackup, func(i *storedCopy) {
 		i.Lost = true
-		i.Agent = services.UnknownAgent
-		i.Host = services.UnknownAgent
+		i.Agent = storage.UnknownAgent
+		i.Host = storage.UnknownAgent
 	})
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
 		s.Tick(now)

@@ -9,7 +9,7 @@ import (
 	"muster/node/feature"
 	"muster/node/frameworks/apierror"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // Routes declares the Marathon API and its extensions.
@@ -80,9 +80,9 @@ func (a *API) deployerRoutes() []feature.Route {
 		{Pattern: "POST /v2/volumes/{instance}/undelete", Handle: a.cancelWipe},
 		{Pattern: "DELETE /v2/volumes/{instance}", Handle: a.wipeVolumes},
 		{Pattern: "POST /v2/moves", Handle: a.startMove},
-		{Pattern: "DELETE /v2/moves/{id}", Handle: a.changeMove(withoutMachines((*services.Scheduler).CancelMove))},
+		{Pattern: "DELETE /v2/moves/{id}", Handle: a.changeMove(withoutMachines((*storage.Catalog).CancelMove))},
 		{Pattern: "POST /v2/moves/{id}/confirm", Handle: a.confirmMove},
-		{Pattern: "POST /v2/moves/{id}/revert", Handle: a.changeMove((*services.Scheduler).RevertMove)},
+		{Pattern: "POST /v2/moves/{id}/revert", Handle: a.changeMove((*storage.Catalog).RevertMove)},
 		{Pattern: UploadRoute, Handle: a.uploadArchive, MaxBody: feature.Unlimited},
 
 		{Pattern: "GET /v2/backups/stored", Handle: a.listStoredBackups},

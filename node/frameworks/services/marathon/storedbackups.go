@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
@@ -52,20 +53,20 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		return backupSource{}, refuse(http.StatusNotImplemented, "this leader cannot read backups")
 	}
 	var owner *definition.App
-	var sets []services.VolumeSet
+	var sets []storage.VolumeSet
 	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, "read the backups of", service); err != nil {
 			return err
 		}
 		// The owner is a placeholder if the backups have outlived their service.
-		owner = restore.ArchiveOwner(s, a.authorizer(r, s), service, location)
+		owner = restore.ArchiveOwner(s.Storage(), a.authorizer(r, s), service, location)
 		service = owner.ID
 		if err := a.confineStored(r, owner, location, secret); err != nil {
 			return err
 		}
-		sets = s.Volumes(nil)
+		sets = s.Storage().Volumes(nil)
 		location, secret, err = restore.ResolveLocation(owner, "/from", location, secret)
-		sets = slices.DeleteFunc(sets, func(v services.VolumeSet) bool {
+		sets = slices.DeleteFunc(sets, func(v storage.VolumeSet) bool {
 			return v.Service != service || secret != "" && !takesBackups(s, owner, v.Agent)
 		})
 		return err
@@ -78,7 +79,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		return from, invalid("/secret", "%v", err)
 	}
 	for _, v := range sets {
-		if n := (mover.Node{Agent: v.Agent, Host: v.Host}); v.State != services.Lost && !slices.Contains(from.own, n) {
+		if n := (mover.Node{Agent: v.Agent, Host: v.Host}); v.State != storage.Lost && !slices.Contains(from.own, n) {
 			from.own = append(from.own, n)
 		}
 	}
@@ -146,8 +147,8 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 
 // takesBackups reports whether an agent is in the pools of a service or of its standby copies.
 func takesBackups(s *services.Scheduler, owner *definition.App, agent string) bool {
-	return s.PoolMismatch(owner, agent) == "" ||
-		owner.Standby != nil && s.PoolMismatch(placement.StandbyCopy(owner), agent) == ""
+	return s.Storage().PoolMismatch(owner, agent) == "" ||
+		owner.Standby != nil && s.Storage().PoolMismatch(placement.StandbyCopy(owner), agent) == ""
 }
 
 // keyReaders returns those nodes of a source that may get a private key. The key opens the backups of all instances, so

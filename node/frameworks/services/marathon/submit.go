@@ -100,7 +100,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		}
 		for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 			done.after[id] = s.App(id)
-			if text := s.StandbyWarning(s.App(id)); text != "" {
+			if text := s.Storage().StandbyWarning(s.App(id)); text != "" {
 				warnings = append(warnings, text)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"muster/node/api/listing"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // summary is a service's entry in the web UI's lists. It is small because there may be thousands of services.
@@ -306,7 +307,7 @@ func whyUnplaced(s services.Summary, machines []placement.Machine, holders place
 	if s.Obstacle != nil {
 		lasting = s.Obstacle.Cause
 	}
-	if no := s.Refusals[services.UnknownAgent]; no.Host == services.UnknownAgent { // it concerns no node
+	if no := s.Refusals[storage.UnknownAgent]; no.Host == storage.UnknownAgent { // it concerns no node
 		lasting = cmp.Or(lasting, no.Text)
 	}
 

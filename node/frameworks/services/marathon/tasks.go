@@ -8,7 +8,9 @@ import (
 
 	"muster/node/feature"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // tasks serves GET /v2/tasks.
@@ -160,9 +162,19 @@ func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer 
 	if shrink && flag(r, "wipe", false) {
 		return refuse(http.StatusBadRequest, "You cannot use scale and wipe at the same time.")
 	}
-	var killed []Task
+	killed := []Task{}
 	var d *services.Deployment
 	err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+		if id := findGroupVolumeCopy(s, ids); id != "" && (shrink || flag(r, "wipe", false)) {
+			if err := a.mayUseVolumes(r, s, "change", placement.ServiceOf(id)); err != nil {
+				return err
+			}
+			if shrink || len(ids) > 1 {
+				return invalid("/", "%s is a copy of a group volume, and has no task", id)
+			}
+			return s.Storage().WipeVolumes(now, id, nil)
+		}
+
 		for _, id := range ids {
 			service := s.ServiceOf(id)
 			err := a.may(r, "kill tasks of service "+service, s.App(service))
@@ -174,7 +186,7 @@ func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer 
 			}
 		}
 		gone, deployment, err := s.Kill(now, ids, shrink, flag(r, "wipe", false), flag(r, "force", false))
-		d, killed = deployment, []Task{}
+		d = deployment
 		for _, i := range gone {
 			killed = append(killed, tasksOf(services.Status{App: s.App(i.Service), Instances: []services.Instance{i}})...)
 		}
@@ -187,4 +199,19 @@ func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer 
 		return writeDeployment(w, http.StatusOK, d)
 	}
 	return write(w, http.StatusOK, answer(killed))
+}
+
+// findGroupVolumeCopy returns the ID of the first live or lost copy of a group volume among ids, or "".
+func findGroupVolumeCopy(s *services.Scheduler, ids []string) string {
+	for _, id := range ids {
+		if !storage.IsGroupVolume(placement.ServiceOf(id)) {
+			continue
+		}
+		for _, v := range s.Storage().Volumes(nil) {
+			if v.Instance == instanceID(id) && v.Index >= 0 {
+				return v.Instance
+			}
+		}
+	}
+	return ""
 }

@@ -62,8 +62,8 @@ func (a *API) confineVolumes(r *http.Request, s *services.Scheduler, id string) 
 	if group == "" {
 		return nil
 	}
-	if owner, name := s.GroupVolumeOf(id); name != "" {
-		if err := s.Policy().CheckGroupVolume(group, owner, name, s.Workloads().With(s.JobVolumeUsers())); err != nil {
+	if owner, name := s.Storage().GroupVolumeOf(id); name != "" {
+		if err := s.Policy().CheckGroupVolume(group, owner, name, s.Workloads().With(s.Storage().JobVolumeUsers())); err != nil {
 			return refuse(http.StatusForbidden, "%v", err)
 		}
 	}

@@ -21,7 +21,7 @@ func TestMessagesNameGroupVolumesByTheirPaths(t *testing.T) {
 	api.info.Volumes = mover.New(mover.Config{})
 	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
 		const want = "/shop/compose/a.sh. A service hides /shop/@db, and /x/@y is unknown."
-		if got := s.PlainNames("/shop/@compose@a.sh. A service hides /shop/@db, and /x/@y is unknown."); got != want {
+		if got := s.Storage().PlainNames("/shop/@compose@a.sh. A service hides /shop/@db, and /x/@y is unknown."); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		s.Policy().GroupVolumes.SetJobs(nil, true) // a restore waits for that

@@ -9,7 +9,8 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/restore"
 	"muster/node/volumes/wire"
 )
@@ -28,7 +29,7 @@ type VolumeSet struct {
 	Ports      []uint64      `json:"ports"`
 	Volumes    []LocalVolume `json:"volumes"`
 
-	// See services.VolumeSet for these fields.
+	// See storage.VolumeSet for these fields.
 	CopyOf   *int      `json:"copyOf,omitempty"`
 	Live     bool      `json:"live,omitempty"`
 	Diverged bool      `json:"diverged,omitempty"`
@@ -44,7 +45,7 @@ type VolumeSet struct {
 	Progress     wire.Progress `json:"progress,omitzero"`      // of a standby copy's current pass
 	StandbyError string        `json:"standbyError,omitempty"` // why the standby copy of these volumes is not being updated
 
-	// These describe a complete standby copy. See services.Readiness.
+	// These describe a complete standby copy. See storage.Readiness.
 	Ready    bool      `json:"ready,omitempty"`
 	NotReady string    `json:"notReady,omitempty"` // why a recovery would not work
 	Remedy   string    `json:"remedy,omitempty"`
@@ -99,17 +100,17 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var selects func(string) bool
-	var all []services.VolumeSet
+	var all []storage.VolumeSet
 	var awaited []string
-	obstacles, readiness := map[string]string{}, map[string]services.Readiness{}
+	obstacles, readiness := map[string]string{}, map[string]storage.Readiness{}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		s.ConfirmSplitVolumes(now) // the CLI lists the volumes after each deletion
-		all, selects = s.Volumes(machines), a.selection(r, s, false)
+		s.Storage().ConfirmSplitVolumes(now) // the CLI lists the volumes after each deletion
+		all, selects = s.Storage().Volumes(machines), a.selection(r, s, false)
 		awaited = s.AwaitedHosts()
-		for _, st := range s.Standbys() {
+		for _, st := range s.Storage().Standbys() {
 			obstacles[st.Instance] = st.Obstacle
 		}
-		for _, one := range s.Readiness() {
+		for _, one := range s.Storage().Readiness() {
 			readiness[one.Copy] = one
 		}
 		return nil
@@ -135,7 +136,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 		if v.CopyOf >= 0 {
 			set.CopyOf = &v.CopyOf
 		}
-		if v.State == services.Standby && a.info.Volumes != nil {
+		if v.State == storage.Standby && a.info.Volumes != nil {
 			set.Progress, _ = a.info.Volumes.Progress(v.Instance)
 		}
 		if v.Index >= 0 {
@@ -166,17 +167,17 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	}
 	machines := a.currentMachines(r)
 	var plan restore.Attachment
-	var replaced []services.VolumeSet
+	var replaced []storage.VolumeSet
 	err = a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
 		request.Authorize = a.authorizer(r, s)
-		plan, err = restore.PlanAttachment(request, s, machines)
+		plan, err = restore.PlanAttachment(request, s.Storage(), machines)
 		if err != nil {
 			return err
 		}
 		replaced = replacedVolumes(s, plan.InPlace)
-		return plan.AttachInPlace(now, s, machines)
+		return plan.AttachInPlace(now, s.Storage(), machines)
 	})
-	needsMove := errors.Is(err, services.ErrNeedsMove) && a.info.Volumes != nil
+	needsMove := errors.Is(err, storage.ErrNeedsMove) && a.info.Volumes != nil
 	if err != nil && !needsMove {
 		return err
 	}
@@ -198,7 +199,7 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 // wipeVolumes serves DELETE /v2/volumes/{instance}.
 func (a *API) wipeVolumes(w http.ResponseWriter, r *http.Request) error {
 	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
-		return s.WipeVolumes(now, r.PathValue("instance"), machines)
+		return s.Storage().WipeVolumes(now, r.PathValue("instance"), machines)
 	})
 }
 
@@ -207,10 +208,10 @@ func (a *API) cancelWipe(w http.ResponseWriter, r *http.Request) error {
 	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
 		if q := r.URL.Query(); q.Has("host") {
 			generation, _ := strconv.ParseUint(q.Get("generation"), 10, 32) // the node reports a higher one
-			return s.RecallCopy(now, r.PathValue("instance"), q.Get("host"), generation)
+			return s.Storage().RecallCopy(now, r.PathValue("instance"), q.Get("host"), generation)
 		}
-		s.CancelWipe(now, r.PathValue("instance"))
-		s.RecordUndeleted(r.PathValue("instance"), machines)
+		s.Storage().CancelWipe(now, r.PathValue("instance"))
+		s.Storage().RecordUndeleted(r.PathValue("instance"), machines)
 		return nil
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/problems"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -25,8 +25,14 @@ func apiWithGroupVolume(t *testing.T) *API { return apiWithWriter(t, dailyBackup
 
 const dailyBackup = `"backup":{"schedule":"@daily","to":"/backups"}`
 
-// apiWithWriter is apiWithGroupVolume with other fields for /shop/db. edit changes each instance, and may be nil.
-func apiWithWriter(t *testing.T, more string, edit func(*services.Instance)) *API {
+// storedCopy is the stored form of a live or lost copy.
+type storedCopy struct {
+	services.Instance
+	Lost bool `json:"lost,omitempty"`
+}
+
+// apiWithWriter is apiWithGroupVolume with other fields for /shop/db. edit changes each copy, and may be nil.
+func apiWithWriter(t *testing.T, more string, edit func(*storedCopy)) *API {
 	fields, err := definition.Parse([]byte(`{"id":"/shop/db","cmd":"x",` + more + `,
 		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}},
 		{"containerPath":"/files","mode":"RW","groupVolume":"files"}]}}`))
@@ -44,9 +50,9 @@ func apiWithWriter(t *testing.T, more string, edit func(*services.Instance)) *AP
 	}
 	for _, id := range []string{"/shop/db", "/shop/@files"} {
 		task := placement.TaskID(placement.InstanceID(id, "00000000-0000-4000-8000-000000000001"), 1)
-		i := &services.Instance{
+		i := &storedCopy{Instance: services.Instance{
 			Service: id, Task: task, Dormant: true, Agent: "a", Host: "a", Volumes: []placement.Volume{{Path: "data"}},
-		}
+		}}
 		if edit != nil {
 			edit(i)
 		}
@@ -83,13 +89,34 @@ func TestCopiesOfGroupVolumesAreListedOnlyOnRequest(t *testing.T) {
 	}...)
 }
 
+func TestKillOfAGroupVolumesCopyOnlyWipesALostOne(t *testing.T) {
+	id := placement.InstanceID("/shop/@files", "00000000-0000-4000-8000-000000000001")
+	named := `{"ids":["` + id + `"]}`
+	expect(t, apiWithGroupVolume(t), []exchange{
+		{"POST /v2/tasks/delete", named, 200, `"tasks":[]`},
+		{"POST /v2/tasks/delete?scale=true", named, 422, "has no task"},
+		{"POST /v2/tasks/delete?wipe=true", `{"ids":["` + id + `","other.1"]}`, 422, "has no task"},
+		{"POST /v2/tasks/delete?wipe=true", named, 422, "muster volume rm /shop/files"},
+	}...)
+
+	lost := apiWithWriter(t, dailyBackup, func(i *storedCopy) { i.Lost = i.Service == "/shop/@files" })
+	lost.info.Volumes = nil // no node can be asked
+	expect(t, lost, []exchange{
+		{"GET /v2/volumes?groupVolumes=true", "", 200, id},
+		{"POST /v2/tasks/delete?wipe=true", named, 200, ""},
+	}...)
+	if got := expect(t, lost, exchange{"GET /v2/volumes?groupVolumes=true", "", 200, ""}); strings.Contains(got, id) {
+		t.Errorf("the lost copy is still listed: %s", got)
+	}
+}
+
 func TestGroupVolumeThatHasMovedUnnoticedIsObserved(t *testing.T) {
 	api := apiWithGroupVolume(t)
 	api.info.Machines = nil
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
 		s.Tick(now)
-		for _, a := range s.Arrangements(now) {
-			s.FinishArrangement(now, protection.ArrangementReport{Arrangement: a, Generation: 2})
+		for _, a := range s.Storage().Arrangements(now) {
+			s.Storage().FinishArrangement(now, protection.ArrangementReport{Arrangement: a, Generation: 2})
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/restore"
 )
 
@@ -19,12 +20,12 @@ func (a *API) withWriters(r *http.Request, f func(*services.Scheduler, time.Time
 	deadline := time.Now().Add(confirmationTimeout)
 	for {
 		err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-			if err := s.IndexWriters(now); err != nil {
+			if err := s.Storage().IndexWriters(now); err != nil {
 				return err
 			}
 			return f(s, now)
 		})
-		if !errors.Is(err, services.ErrLoadingJobs) || time.Now().After(deadline) {
+		if !errors.Is(err, storage.ErrLoadingJobs) || time.Now().After(deadline) {
 			return err
 		}
 
@@ -43,15 +44,15 @@ const (
 )
 
 // awaitBackupSources returns the volumes that a request names, and those with a common writer.
-func (a *API) awaitBackupSources(r *http.Request, body BackupRequest) (services.BackupSources, error) {
+func (a *API) awaitBackupSources(r *http.Request, body BackupRequest) (storage.BackupSources, error) {
 	deadline := time.Now().Add(confirmationTimeout)
 	for {
-		var sources services.BackupSources
+		var sources storage.BackupSources
 		if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) (err error) {
 			sources, err = a.readBackupSources(r, s, body)
 			return err
 		}); err != nil {
-			return services.BackupSources{}, err // the function may still be writing
+			return storage.BackupSources{}, err // the function may still be writing
 		}
 		if !sources.Pending || time.Now().After(deadline) {
 			return sources, nil
@@ -66,23 +67,23 @@ func (a *API) awaitBackupSources(r *http.Request, body BackupRequest) (services.
 
 func (a *API) readBackupSources(
 	r *http.Request, s *services.Scheduler, body BackupRequest,
-) (none services.BackupSources, _ error) {
-	id := s.VolumeID(definition.Path(body.Service, "/"))
+) (none storage.BackupSources, _ error) {
+	id := s.Storage().VolumeID(definition.Path(body.Service, "/"))
 	if err := a.mayUseVolumes(r, s, "back up", id); err != nil {
 		return none, err
 	}
-	if err := a.confineBackup(r, s.App(id), body.To, body.Secret); err != nil {
+	if err := a.confineBackup(r, s.Storage().App(id), body.To, body.Secret); err != nil {
 		return none, err
 	}
-	index, err := restore.SelectIndex(s, id, body.Index, body.Host)
+	index, err := restore.SelectIndex(s.Storage(), id, body.Index, body.Host)
 	if err != nil {
 		return none, err
 	}
 
-	sources, err := s.BackupSources(id, index)
+	sources, err := s.Storage().BackupSources(id, index)
 	if err != nil || !body.singleVolume() {
 		return sources, err
 	}
-	_, err = s.IndexOf(id, index) // rejects a service that only stands for group volumes
-	return services.BackupSources{Volumes: sources.Volumes[:1]}, err
+	_, err = s.Storage().IndexOf(id, index) // rejects a service that only stands for group volumes
+	return storage.BackupSources{Volumes: sources.Volumes[:1]}, err
 }

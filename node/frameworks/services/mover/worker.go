@@ -41,7 +41,7 @@ var Leader = transfer.Leader
 // New returns a Worker. It starts nothing.
 func New(cfg Config) *Worker {
 	do := func(ctx context.Context, f func(transfer.Catalog, time.Time) error) error {
-		return cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error { return f(s, now) })
+		return cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error { return f(s.Storage(), now) })
 	}
 	return &Worker{transfer.New(transfer.Config{
 		Do: do, Term: cfg.Term, Secret: cfg.Secret, Log: cfg.Log,

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -81,7 +81,7 @@ func (p planner) planWholeArchive(m Manifest, required restoreSet) (Decision, er
 		if err := p.Access.CheckKey(m.KeySecret, part.Service, role); err != nil {
 			return Decision{}, invalid("/keySecret", "%v", err)
 		}
-		move.Parts = append(move.Parts, services.RestorePart{
+		move.Parts = append(move.Parts, storage.RestorePart{
 			Service: part.Service, Index: part.Index, Archive: m.Location, Secret: m.Secret,
 		})
 	}

@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 )
 
 // Copies knows which copies of a writer's volumes are from one instant, and attaches them.
 type Copies interface {
 	PlanAttachment(
-		r services.MoveRequest, single bool, machines []placement.Machine,
-	) ([]services.RestorePart, services.Omission, error)
-	RunningCopies(r services.MoveRequest) []services.RestorePart
+		r storage.MoveRequest, single bool, machines []placement.Machine,
+	) ([]storage.RestorePart, storage.Omission, error)
+	RunningCopies(r storage.MoveRequest) []storage.RestorePart
 	AttachVolumes(now time.Time, id string, index int, machines []placement.Machine) error
 }
 
@@ -25,15 +25,15 @@ type AttachRequest struct {
 
 	SingleVolume bool // the user accepts that the writer's other volumes keep their data
 	OnDamage     protection.DamagePolicy
-	WithinQuota  bool // see services.MoveRequest
+	WithinQuota  bool // see storage.MoveRequest
 	Authorize    Authorizer
 }
 
 // Attachment is the plan for an AttachRequest.
 type Attachment struct {
 	// InPlace has the copies to try without a move, in order. It is empty if several copies must switch together.
-	InPlace  []services.RestorePart
-	Move     services.MoveRequest // applies if AttachInPlace returns services.ErrNeedsMove
+	InPlace  []storage.RestorePart
+	Move     storage.MoveRequest // applies if AttachInPlace returns storage.ErrNeedsMove
 	Warnings []string
 }
 
@@ -41,8 +41,8 @@ type Attachment struct {
 // the current data of another protected volume.
 func PlanAttachment(r AttachRequest, c Copies, machines []placement.Machine) (Attachment, error) {
 	mayChange := func(id string) error { return r.Authorize("change", id) }
-	plan := Attachment{Move: services.MoveRequest{
-		Kind: protection.Attachment, Service: placement.ServiceOf(r.Copy), Index: &r.Index, Copy: r.Copy,
+	plan := Attachment{Move: storage.MoveRequest{
+		Kind: storage.Attachment, Service: placement.ServiceOf(r.Copy), Index: &r.Index, Copy: r.Copy,
 		OnDamage: r.OnDamage, WithinQuota: r.WithinQuota, Authorize: mayChange,
 	}}
 	if err := mayChange(plan.Move.Service); err != nil {
@@ -68,7 +68,7 @@ func PlanAttachment(r AttachRequest, c Copies, machines []placement.Machine) (At
 	// The copies that a writer is running on are of one instant, so one choice covers all.
 	plan.InPlace = c.RunningCopies(plan.Move)
 	if plan.InPlace == nil || r.SingleVolume {
-		plan.InPlace = []services.RestorePart{{Service: plan.Move.Service, Index: r.Index, Copy: r.Copy}}
+		plan.InPlace = []storage.RestorePart{{Service: plan.Move.Service, Index: r.Index, Copy: r.Copy}}
 	}
 	for _, p := range plan.InPlace {
 		if err := mayChange(p.Service); err != nil {
@@ -78,11 +78,11 @@ func PlanAttachment(r AttachRequest, c Copies, machines []placement.Machine) (At
 	return plan, nil
 }
 
-// AttachInPlace applies a plan without a move, or returns services.ErrNeedsMove. The catalog must not have changed since
+// AttachInPlace applies a plan without a move, or returns storage.ErrNeedsMove. The catalog must not have changed since
 // PlanAttachment.
 func (a Attachment) AttachInPlace(now time.Time, c Copies, machines []placement.Machine) error {
 	if len(a.InPlace) == 0 {
-		return services.ErrNeedsMove
+		return storage.ErrNeedsMove
 	}
 	for _, p := range a.InPlace {
 		if err := c.AttachVolumes(now, p.Copy, p.Index, machines); err != nil {

@@ -5,25 +5,25 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // This file chooses the volumes that a manual backup holds in addition to the named ones.
 
 // Sources finds the data that a backup can read.
 type Sources interface {
-	VolumesAt(service string, index *int) (services.VolumeSet, error)
-	FallbackCopy(service string, index *int) (current, newest services.VolumeSet)
-	CopiesOfInstant(named services.VolumeSet) (copies []services.VolumeSet, lacking []string)
+	VolumesAt(service string, index *int) (storage.VolumeSet, error)
+	FallbackCopy(service string, index *int) (current, newest storage.VolumeSet)
+	CopiesOfInstant(named storage.VolumeSet) (copies []storage.VolumeSet, lacking []string)
 }
 
 // BackupCatalog knows which volumes can be in one archive.
 type BackupCatalog interface {
 	Definitions
 	Sources
-	BackupSet(service string, index int) []services.BackupStatus
-	SharesArchive(set []services.BackupStatus) bool
-	CanReference(part, first services.VolumeSet) bool
+	BackupSet(service string, index int) []storage.BackupStatus
+	SharesArchive(set []storage.BackupStatus) bool
+	CanReference(part, first storage.VolumeSet) bool
 }
 
 // BackupRequest is a user's request for a manual backup.
@@ -38,24 +38,24 @@ func (r BackupRequest) mayBackUp(id string) error { return r.Authorize("back up"
 
 // BackupPart is one of the sets of volumes in an archive.
 type BackupPart struct {
-	Volumes services.VolumeSet
-	Copy    services.VolumeSet // read in place of Volumes, either for all parts or for none
+	Volumes storage.VolumeSet
+	Copy    storage.VolumeSet // read in place of Volumes, either for all parts or for none
 	// Unlisted keeps the archive out of the part's own backups, as when the part's key would not open it.
 	Unlisted bool
 }
 
 // Backup is an authorized manual backup.
 type Backup struct {
-	Parts    []BackupPart            // of the archive
-	Separate []services.BackupStatus // replaces Parts if each volume gets an archive in its own backup.to
-	Owner    *definition.App         // of the first part
+	Parts    []BackupPart           // of the archive
+	Separate []storage.BackupStatus // replaces Parts if each volume gets an archive in its own backup.to
+	Owner    *definition.App        // of the first part
 	KeyOwner *definition.App
 	Covered  []string // the names of the volumes
 	Omitted  []string // the names of the writers' other volumes, each with the reason
 }
 
 // PlanBackup chooses the parts of a backup among some volumes with a common writer. The first are the named ones.
-func PlanBackup(r BackupRequest, c BackupCatalog, volumes []services.VolumeSet) (plan Backup, _ error) {
+func PlanBackup(r BackupRequest, c BackupCatalog, volumes []storage.VolumeSet) (plan Backup, _ error) {
 	first, err := r.readPart(c, volumes[0])
 	if err != nil {
 		return plan, err
@@ -69,7 +69,7 @@ func PlanBackup(r BackupRequest, c BackupCatalog, volumes []services.VolumeSet) 
 
 	plan.Parts = []BackupPart{first}
 	for _, v := range volumes[1:] {
-		if slices.ContainsFunc(plan.Separate, func(b services.BackupStatus) bool { return b.Instance == v.Instance }) {
+		if slices.ContainsFunc(plan.Separate, func(b storage.BackupStatus) bool { return b.Instance == v.Instance }) {
 			continue
 		}
 		part, why := r.furtherPart(c, first, v)
@@ -93,8 +93,8 @@ func PlanBackup(r BackupRequest, c BackupCatalog, volumes []services.VolumeSet) 
 }
 
 // PlanBackupOfCopy adds the copies of the same instant to a named one, which the user may read.
-func PlanBackupOfCopy(r BackupRequest, c BackupCatalog, named services.VolumeSet) (plan Backup) {
-	copies := []services.VolumeSet{named}
+func PlanBackupOfCopy(r BackupRequest, c BackupCatalog, named storage.VolumeSet) (plan Backup) {
+	copies := []storage.VolumeSet{named}
 	if !r.SingleVolume {
 		copies, plan.Omitted = c.CopiesOfInstant(named)
 	}
@@ -104,7 +104,7 @@ func PlanBackupOfCopy(r BackupRequest, c BackupCatalog, named services.VolumeSet
 			continue
 		}
 		// A restore must not mistake a retained copy for the latest data.
-		part := BackupPart{Volumes: v, Copy: v, Unlisted: v.State != services.Standby}
+		part := BackupPart{Volumes: v, Copy: v, Unlisted: v.State != storage.Standby}
 		part.Volumes.Index = max(v.CopyOf, 0)
 		plan.Parts = append(plan.Parts, part)
 	}
@@ -131,7 +131,7 @@ func (plan *Backup) setOwners(c BackupCatalog) {
 	}
 }
 
-func (r BackupRequest) readPart(c Sources, v services.VolumeSet) (part BackupPart, err error) {
+func (r BackupRequest) readPart(c Sources, v storage.VolumeSet) (part BackupPart, err error) {
 	if err := r.mayBackUp(v.Service); err != nil {
 		return part, err
 	}
@@ -147,7 +147,7 @@ func (r BackupRequest) readPart(c Sources, v services.VolumeSet) (part BackupPar
 }
 
 // furtherPart returns the part for some volumes, or why they cannot be in one archive with the first.
-func (r BackupRequest) furtherPart(c Sources, first BackupPart, v services.VolumeSet) (_ BackupPart, why string) {
+func (r BackupRequest) furtherPart(c Sources, first BackupPart, v storage.VolumeSet) (_ BackupPart, why string) {
 	part, err := r.readPart(c, v)
 	switch {
 	case r.mayBackUp(v.Service) != nil:
@@ -165,15 +165,15 @@ func (r BackupRequest) furtherPart(c Sources, first BackupPart, v services.Volum
 // separateBackups returns the volumes on the schedule of the requested ones, beginning with those, unless one archive
 // holds them all.
 func (r BackupRequest) separateBackups(
-	c BackupCatalog, requested services.VolumeSet,
-) (set []services.BackupStatus, _ error) {
+	c BackupCatalog, requested storage.VolumeSet,
+) (set []storage.BackupStatus, _ error) {
 	for _, b := range c.BackupSet(requested.Service, requested.Index) {
 		if err := r.mayBackUp(b.Service); err != nil {
 			return nil, err
 		}
 		if b.Instance == requested.Instance {
-			set = append([]services.BackupStatus{b}, set...)
-		} else if b.State != services.Lost {
+			set = append([]storage.BackupStatus{b}, set...)
+		} else if b.State != storage.Lost {
 			set = append(set, b)
 		}
 	}

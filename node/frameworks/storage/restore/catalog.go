@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -29,14 +29,14 @@ type Catalog interface {
 	Selector
 	Affected
 	BackupQuery(service string, index int) backups.Query
-	RestoreSet(service string, index *int) ([]services.RestorePart, error)
-	RestoreTargets(id string, index *int) ([]services.RestorePart, error)
-	RestoreOmission(r services.MoveRequest) (services.Omission, error)
+	RestoreSet(service string, index *int) ([]storage.RestorePart, error)
+	RestoreTargets(id string, index *int) ([]storage.RestorePart, error)
+	RestoreOmission(r storage.MoveRequest) (storage.Omission, error)
 }
 
 // Affected finds the volumes that a move may replace.
 type Affected interface {
-	AffectedVolumes(r services.MoveRequest) ([]services.VolumeSet, error)
+	AffectedVolumes(r storage.MoveRequest) ([]storage.VolumeSet, error)
 }
 
 // An Authorizer returns an error unless the user may use the volumes of a service, or a group volume. The verb describes

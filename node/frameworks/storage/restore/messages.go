@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -19,7 +19,7 @@ func stopCommands(ids []string) string {
 }
 
 // errIncompleteArchive rejects a restore. unread means that the client has not sent the archive's manifest.
-func errIncompleteArchive(service string, o services.Omission, unread bool) error {
+func errIncompleteArchive(service string, o storage.Omission, unread bool) error {
 	cause := "lacks a volume"
 	if unread {
 		cause += " or was sent without the field head"
@@ -32,10 +32,10 @@ func errIncompleteArchive(service string, o services.Omission, unread bool) erro
 }
 
 // errUnmatchedCopy rejects an attachment.
-func errUnmatchedCopy(id string, o services.Omission) error {
+func errUnmatchedCopy(id string, o storage.Omission) error {
 	return invalid("/groupVolumes", "no copy of %s is known to be from the same instant as %s, so %s would "+
 		"start on data from different times, which can corrupt a database. To recover each volume by itself, first "+
-		"run %s. To recover only this one, add --single-volume", strings.Join(o.Volumes, ", "), services.CopyID(id),
+		"run %s. To recover only this one, add --single-volume", strings.Join(o.Volumes, ", "), storage.CopyID(id),
 		strings.Join(o.AtRisk, " and "), stopCommands(o.AtRisk))
 }
 
@@ -55,7 +55,7 @@ func describeUnusedParts(parts []backups.Part) string {
 	}
 	var names []string
 	for _, p := range parts {
-		names = append(names, cmp.Or(services.GroupVolumePath(p.Service), p.Service))
+		names = append(names, cmp.Or(storage.GroupVolumePath(p.Service), p.Service))
 	}
 	return "the backup has further volumes, which are not restored because none here matches them: " +
 		strings.Join(names, ", ")

@@ -4,8 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 )
 
 // Request is a user's request for a restore.
@@ -22,14 +21,14 @@ type Request struct {
 	HasHead   bool   // the client has sent the beginning of that file, which has its manifest
 
 	SingleVolume bool // the user accepts that the writer's other volumes keep their data
-	WithinQuota  bool // see services.MoveRequest
+	WithinQuota  bool // see storage.MoveRequest
 	Access       Access
 }
 
 // Decision is the result of Plan. It has either a Need, or a Move.
 type Decision struct {
 	Need     *Need
-	Move     services.MoveRequest
+	Move     storage.MoveRequest
 	Warnings []string
 }
 
@@ -81,12 +80,12 @@ func (p planner) decide() (_ Decision, err error) {
 	return p.planSeparateArchives(set)
 }
 
-func (p planner) mayRestore(id string) error { return p.Access.MayUse(protection.Restore, id) }
+func (p planner) mayRestore(id string) error { return p.Access.MayUse(storage.Restore, id) }
 
 // newMove returns the move without its sources.
-func (p planner) newMove() services.MoveRequest {
-	return services.MoveRequest{
-		Kind: protection.Restore, Service: p.Service, Index: p.Index, Agent: p.Agent, Upload: p.Upload,
+func (p planner) newMove() storage.MoveRequest {
+	return storage.MoveRequest{
+		Kind: storage.Restore, Service: p.Service, Index: p.Index, Agent: p.Agent, Upload: p.Upload,
 		KeySecret: p.KeySecret, WithinQuota: p.WithinQuota, Authorize: p.mayRestore,
 	}
 }
@@ -114,7 +113,7 @@ func (p planner) planSeparateArchives(set restoreSet) (_ Decision, err error) {
 }
 
 // resolveSources authorizes the sources of a move, and applies the defaults to them.
-func (p planner) resolveSources(move *services.MoveRequest) (err error) {
+func (p planner) resolveSources(move *storage.MoveRequest) (err error) {
 	if move.Parts == nil {
 		move.Archive, move.Secret, err = p.resolveSource(*move, p.From, p.Secret)
 		return err
@@ -124,7 +123,7 @@ func (p planner) resolveSources(move *services.MoveRequest) (err error) {
 		if err := p.mayRestore(part.Service); err != nil {
 			return err
 		}
-		one := services.MoveRequest{Kind: protection.Restore, Service: part.Service, Index: &part.Index}
+		one := storage.MoveRequest{Kind: storage.Restore, Service: part.Service, Index: &part.Index}
 		part.Archive, part.Secret, err = p.resolveSource(one, part.Archive, part.Secret)
 		if err != nil {
 			return err
@@ -135,7 +134,7 @@ func (p planner) resolveSources(move *services.MoveRequest) (err error) {
 
 // resolveSource returns the location from which one volume is restored, and its secret. Both are empty for an upload.
 func (p planner) resolveSource(
-	move services.MoveRequest, from, namedSecret string,
+	move storage.MoveRequest, from, namedSecret string,
 ) (location, secret string, err error) {
 	owner := ArchiveOwner(p.catalog, p.Access.MayUse, move.Service, from)
 	if err := p.Access.MayRead(owner, from, namedSecret); err != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -32,23 +32,23 @@ func (writerCatalog) IndexOf(string, *int) (int, error)        { return 0, nil }
 func (writerCatalog) IndexOnHost(string, string) (*int, error) { return new(0), nil }
 func (writerCatalog) BackupQuery(string, int) backups.Query    { return backups.Query{} }
 
-func (writerCatalog) AffectedVolumes(services.MoveRequest) ([]services.VolumeSet, error) {
+func (writerCatalog) AffectedVolumes(storage.MoveRequest) ([]storage.VolumeSet, error) {
 	return nil, nil
 }
 
-func (writerCatalog) RestoreSet(string, *int) ([]services.RestorePart, error) {
-	return []services.RestorePart{{Service: db}, {Service: wal}}, nil
+func (writerCatalog) RestoreSet(string, *int) ([]storage.RestorePart, error) {
+	return []storage.RestorePart{{Service: db}, {Service: wal}}, nil
 }
 
-func (c writerCatalog) RestoreTargets(id string, index *int) ([]services.RestorePart, error) {
+func (c writerCatalog) RestoreTargets(id string, index *int) ([]storage.RestorePart, error) {
 	return c.RestoreSet(id, index)
 }
 
-func (writerCatalog) RestoreOmission(r services.MoveRequest) (services.Omission, error) {
+func (writerCatalog) RestoreOmission(r storage.MoveRequest) (storage.Omission, error) {
 	if len(r.Parts) == 2 {
-		return services.Omission{}, nil
+		return storage.Omission{}, nil
 	}
-	return services.Omission{Volumes: []string{wal}, AtRisk: []string{db}}, nil
+	return storage.Omission{Volumes: []string{wal}, AtRisk: []string{db}}, nil
 }
 
 // denial rejects one kind of check, or the use of one volume. The zero value permits everything.

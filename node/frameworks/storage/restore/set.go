@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
@@ -21,7 +21,7 @@ import (
 type restoreSet []restoredVolume
 
 type restoredVolume struct {
-	services.RestorePart
+	storage.RestorePart
 	name  string        // as users know it
 	place string        // its backup.to
 	query backups.Query // for its backups of any lineage
@@ -56,7 +56,7 @@ func (set restoreSet) locate(named *definition.App, from string) string {
 }
 
 // chooseBackups returns the source of each volume. It returns nil if the request names an archive of anything else.
-func (set restoreSet) chooseBackups(r Request, fetched Listings) ([]services.RestorePart, error) {
+func (set restoreSet) chooseBackups(r Request, fetched Listings) ([]storage.RestorePart, error) {
 	if len(set) == 0 {
 		return nil, nil
 	}
@@ -82,7 +82,7 @@ func (set restoreSet) chooseBackups(r Request, fetched Listings) ([]services.Res
 	if err != nil {
 		return nil, err
 	}
-	var parts []services.RestorePart
+	var parts []storage.RestorePart
 	for _, v := range set {
 		parts = append(parts, v.RestorePart)
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
@@ -19,8 +19,8 @@ import (
 
 // Part is one of the sets of volumes in a manual backup.
 type Part struct {
-	Volumes services.VolumeSet
-	Copy    services.VolumeSet // read in place of Volumes, either for all parts or for none
+	Volumes storage.VolumeSet
+	Copy    storage.VolumeSet // read in place of Volumes, either for all parts or for none
 	// Unlisted keeps the archive out of the part's own backups, as when the part's key would not open it.
 	Unlisted bool
 }
@@ -45,7 +45,7 @@ func (w *Worker) BackUpParts(
 	}
 
 	if id := parts[0].Copy.Instance; id != "" {
-		results[0].Copy = services.CopyID(id)
+		results[0].Copy = storage.CopyID(id)
 		return results[0], nil
 	}
 	for n, p := range plans {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -55,7 +55,7 @@ func (w *Worker) arrange(ctx context.Context, a protection.Arrangement) (wire.Re
 
 	// A node rejects a copy in use before it compares the generations. The scheduler would stop the tasks on such a
 	// copy, although they may have the current data.
-	state, inspectErr := w.inspect(ctx, services.VolumeSet{Reservation: a.Copy})
+	state, inspectErr := w.inspect(ctx, storage.VolumeSet{Reservation: a.Copy})
 	if inspectErr != nil || state.Generation > a.Copy.Generation {
 		return state, inspectErr
 	}

@@ -9,13 +9,14 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/wire"
 )
 
 func TestTrackedVolumeFindsItsManualBackups(t *testing.T) {
 	for _, v := range []wire.GroupVolume{{Group: "/", Name: "data"}, {Group: "/shop", Name: "compose/my_data @1"}} {
-		if got := services.GroupVolumeID(v.Group, v.Name); got != v.BackupID() {
+		if got := storage.GroupVolumeID(v.Group, v.Name); got != v.BackupID() {
 			t.Errorf("got the ID %q, but backups have %q", got, v.BackupID())
 		}
 	}
@@ -92,9 +93,10 @@ func TestDamagedCopyIsNotTransferred(t *testing.T) {
 		return nil
 	}
 
-	var m protection.Move
-	m.From = &services.Instance{Task: placement.TaskID("copy", 1), Agent: "office"}
-	m.Secondary = &services.Instance{Task: placement.TaskID("target", 1), Agent: "shop"}
+	stored := must(movingScheduler().Storage().MoveByID("m")) // only a catalog gives copies their IDs
+	m := storage.Move{From: stored.Current, Secondary: stored.Secondary}
+	m.From.Agent = "office"
+	m.Secondary.Agent = "shop"
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	err := moveAttempt{Worker: w.Worker, job: &job{}}.useCopy(ctx, m)

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -48,7 +48,7 @@ type Target struct {
 
 // Backup backs up an instance's volumes. Without a store, it writes the archive to data.
 func (w *Worker) Backup(
-	ctx context.Context, v services.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
+	ctx context.Context, v storage.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
 	request, err := w.backupRequest(ctx, v, to)
 	if err != nil {
@@ -63,7 +63,7 @@ func (w *Worker) Backup(
 	return w.call(ctx, v.Reservation, request, progress, data)
 }
 
-func (w *Worker) backupRequest(ctx context.Context, v services.VolumeSet, to Target) (wire.Request, error) {
+func (w *Worker) backupRequest(ctx context.Context, v storage.VolumeSet, to Target) (wire.Request, error) {
 	if to.Store != nil {
 		q, live, err := w.liveBranch(ctx, v.Service, v.Index)
 		if err != nil {
@@ -79,7 +79,7 @@ func (w *Worker) backupRequest(ctx context.Context, v services.VolumeSet, to Tar
 }
 
 // checkPool keeps a store's credentials away from a node that has left the service's pools.
-func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wire.Store) error {
+func (w *Worker) checkPool(ctx context.Context, v storage.VolumeSet, store *wire.Store) error {
 	if store == nil || len(store.Credentials) == 0 {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wir
 }
 
 // RecordManualBackup passes a backup to the scheduler, if a restore from the service's backup.to would find it.
-func (w *Worker) RecordManualBackup(ctx context.Context, v services.VolumeSet, r wire.Result) error {
+func (w *Worker) RecordManualBackup(ctx context.Context, v storage.VolumeSet, r wire.Result) error {
 	return w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
 		dir, name := path.Split(r.Location)
 		isOwner := func(id string) bool { _, ok := backups.Parse(id, name); return ok }
@@ -108,7 +108,7 @@ func (w *Worker) RecordManualBackup(ctx context.Context, v services.VolumeSet, r
 func samePlace(a, b string) bool { return path.Clean(a) == path.Clean(b) }
 
 // runBackup makes one attempt at a scheduled backup.
-func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
+func (w *Worker) runBackup(ctx context.Context, b storage.BackupStatus) {
 	if b.SetKey != "" || b.Copies != nil {
 		w.runSetBackup(ctx, b)
 		return
@@ -134,7 +134,7 @@ func (w *Worker) reportBackups(ctx context.Context, all ...backupOutcome) {
 }
 
 func (w *Worker) outcomeOfBackup(
-	ctx context.Context, b services.BackupStatus, report protection.BackupResult, err error,
+	ctx context.Context, b storage.BackupStatus, report protection.BackupResult, err error,
 ) backupOutcome {
 	waits := errors.Is(err, errAwaitsCopy)
 	if err != nil && !waits && ctx.Err() == nil {
@@ -142,7 +142,7 @@ func (w *Worker) outcomeOfBackup(
 		report.Error = err.Error()
 	}
 	// A restarting daemon or an election causes no alert. A backup that is not due has only looked for another disk.
-	firstInterruption := err != nil && !b.Attempted && outcomeOf(err) == protection.Interrupted
+	firstInterruption := err != nil && !b.Attempted && outcomeOf(err) == storage.Interrupted
 	foundNoOtherDisk := !b.Due && (err != nil || report.SameDisk)
 	return func(c Catalog, now time.Time) {
 		if firstInterruption || foundNoOtherDisk || waits {
@@ -155,15 +155,15 @@ func (w *Worker) outcomeOfBackup(
 
 // plannedBackup is the backup of one set of volumes.
 type plannedBackup struct {
-	volumes  services.VolumeSet
+	volumes  storage.VolumeSet
 	to       Target
-	obstacle string             // why the standby copy is not being updated
-	lastCopy services.VolumeSet // the standby copy to read as it is, if the volumes are unavailable
+	obstacle string            // why the standby copy is not being updated
+	lastCopy storage.VolumeSet // the standby copy to read as it is, if the volumes are unavailable
 }
 
 // planBackup looks the volumes up again, because the instance may have moved since the backup became due.
-func (w *Worker) planBackup(ctx context.Context, b services.BackupStatus) (plannedBackup, error) {
-	var v services.VolumeSet
+func (w *Worker) planBackup(ctx context.Context, b storage.BackupStatus) (plannedBackup, error) {
+	var v storage.VolumeSet
 	var obstacle string
 	var hasStandby bool
 	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) (err error) {
@@ -186,7 +186,7 @@ func (w *Worker) planBackup(ctx context.Context, b services.BackupStatus) (plann
 	return plannedBackup{volumes: v, to: to, obstacle: obstacle}, nil
 }
 
-func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (protection.BackupResult, error) {
+func (w *Worker) backUpCurrent(ctx context.Context, b storage.BackupStatus) (protection.BackupResult, error) {
 	p, err := w.planBackup(ctx, b)
 	if err != nil {
 		return protection.BackupResult{}, err
@@ -202,7 +202,7 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (pr
 	return resultOf(v, r), err
 }
 
-func resultOf(v services.VolumeSet, r wire.Result) protection.BackupResult {
+func resultOf(v storage.VolumeSet, r wire.Result) protection.BackupResult {
 	return protection.BackupResult{
 		Time: r.Time, Location: r.Location, Bytes: r.Bytes, Source: v.Instance, Lineage: r.Lineage, Warning: r.Warning,
 		SameDisk: r.SameDisk, Recipient: r.Recipient,

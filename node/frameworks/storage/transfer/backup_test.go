@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/wire"
 )
 
@@ -14,7 +14,7 @@ func TestScheduledBackupAppliesRetention(t *testing.T) {
 		store = r.Store
 		return nil
 	})
-	due := services.BackupStatus{VolumeSet: services.VolumeSet{Service: "/db"}, Backup: definition.Backup{Keep: 3}}
+	due := storage.BackupStatus{VolumeSet: storage.VolumeSet{Service: "/db"}, Backup: definition.Backup{Keep: 3}}
 	must(w.backUpCurrent(t.Context(), due))
 	if !store.Scheduled || store.Keep != 3 {
 		t.Errorf("got the store %+v, want a scheduled backup that keeps 3", store)

@@ -5,8 +5,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 )
 
@@ -29,9 +29,9 @@ type definitions interface {
 }
 
 type moveRecords interface {
-	Moves() []protection.Move
-	MoveByID(id string) (protection.Move, error)
-	ReportMove(now time.Time, r protection.MoveReport) error
+	Moves() []storage.Move
+	MoveByID(id string) (storage.Move, error)
+	ReportMove(now time.Time, r storage.MoveReport) error
 }
 
 type passRecords interface {
@@ -42,17 +42,17 @@ type passRecords interface {
 }
 
 type backupSchedule interface {
-	RunnableBackups() (runnable []services.BackupStatus, failing int)
+	RunnableBackups() (runnable []storage.BackupStatus, failing int)
 	FinishBackup(now time.Time, service string, index int, result protection.BackupResult)
 	PostponeBackup(now time.Time, service string, index int)
 	RecordManualBackup(service string, index int, backup protection.BackupResult)
 }
 
 type backupSources interface {
-	VolumesAt(service string, index *int) (services.VolumeSet, error)
-	StandbyObstacle(v services.VolumeSet) (why string, wanted bool)
-	BackupSet(service string, index int) []services.BackupStatus
-	SharesArchive(set []services.BackupStatus) bool
+	VolumesAt(service string, index *int) (storage.VolumeSet, error)
+	StandbyObstacle(v storage.VolumeSet) (why string, wanted bool)
+	BackupSet(service string, index int) []storage.BackupStatus
+	SharesArchive(set []storage.BackupStatus) bool
 	WriterVolumeIDs(id string) []string
 }
 
@@ -60,7 +60,7 @@ type backupHistory interface {
 	LiveBranch(service string, index int) (backups.Query, protection.Branch)
 	BackupQuery(service string, index int) backups.Query
 	StandbysOf(service string, index int) []placement.Reservation
-	RestoredWith(service string, index int) []services.BackupStatus
+	RestoredWith(service string, index int) []storage.BackupStatus
 }
 
 type backupSearches interface {
@@ -78,9 +78,9 @@ type groupCopies interface {
 }
 
 type copyConditions interface {
-	CopiesWithUnknownCondition(now time.Time) []services.VolumeSet
+	CopiesWithUnknownCondition(now time.Time) []storage.VolumeSet
 	RecordCondition(id string, reported protection.Condition)
 	RecordVerification(id string, result protection.Condition)
-	UndatedOrphans(machines []placement.Machine) []services.VolumeSet
-	DateOrphan(v services.VolumeSet, pass time.Time, lineage string)
+	UndatedOrphans(machines []placement.Machine) []storage.VolumeSet
+	DateOrphan(v storage.VolumeSet, pass time.Time, lineage string)
 }

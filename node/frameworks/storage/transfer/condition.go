@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/wire"
 	"muster/offers/extension/generation"
 )
@@ -17,13 +17,13 @@ import (
 // This file asks a node what it knows about a copy.
 
 // inspect returns the state of a copy, however much newer than its record it is.
-func (w *Worker) inspect(ctx context.Context, v services.VolumeSet) (wire.Result, error) {
+func (w *Worker) inspect(ctx context.Context, v storage.VolumeSet) (wire.Result, error) {
 	v.Generation = generation.Unspecified
 	return w.call(ctx, v.Reservation, wire.Request{Operation: wire.Check}, nil, nil)
 }
 
 // asOnNode corrects the record of a copy that a user wants to read, if tasks have used the copy since.
-func (w *Worker) asOnNode(ctx context.Context, v services.VolumeSet) (services.VolumeSet, error) {
+func (w *Worker) asOnNode(ctx context.Context, v storage.VolumeSet) (storage.VolumeSet, error) {
 	state, err := w.inspect(ctx, v)
 	if err != nil {
 		return v, err
@@ -45,7 +45,7 @@ func damageOf(result wire.Result, err error) string {
 // FindDamage returns the damaged files of a standby copy, or "". Its node reads all data, unless it already knows them.
 // progress may be nil.
 func (w *Worker) FindDamage(ctx context.Context, at placement.Reservation, progress func(wire.Progress)) (string, error) {
-	state, err := w.inspect(ctx, services.VolumeSet{Reservation: at})
+	state, err := w.inspect(ctx, storage.VolumeSet{Reservation: at})
 	if err != nil || state.Damage != "" {
 		return damageOf(state, nil), err
 	}
@@ -63,7 +63,7 @@ const maxInspectedCopies = 64
 // LearnConditions asks the nodes of standby copies for the results of their last checks. A node that does not respond
 // is asked again by a later call.
 func (w *Worker) LearnConditions(ctx context.Context) error {
-	var copies []services.VolumeSet
+	var copies []storage.VolumeSet
 	if err := w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		copies = c.CopiesWithUnknownCondition(now)
 		return nil

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -19,9 +19,9 @@ const (
 )
 
 // copyInstance copies an instance's volumes, from the first pass to the switch.
-func (v moveAttempt) copyInstance(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) copyInstance(ctx context.Context, m storage.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
-		return services.ErrObsolete
+		return storage.ErrObsolete
 	}
 	pass := v.newCopyPass(ctx, m)
 	if err := v.copyUntilSmall(ctx, pass); err != nil {
@@ -31,7 +31,7 @@ func (v moveAttempt) copyInstance(ctx context.Context, m protection.Move) error 
 }
 
 // useCopy verifies the existing copy of a recovery or attachment, and transfers it if necessary.
-func (v moveAttempt) useCopy(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) useCopy(ctx context.Context, m storage.Move) error {
 	began := v.now()
 	state, err := v.settleCopy(ctx, m)
 	if failure, ok := errors.AsType[*wire.Error](err); ok && (failure.Missing || failure.Outdated) {
@@ -46,7 +46,7 @@ func (v moveAttempt) useCopy(ctx context.Context, m protection.Move) error {
 			return err
 		}
 		if damage != "" {
-			return v.report(ctx, protection.MoveReport{Outcome: protection.Damaged, Error: damage})
+			return v.report(ctx, storage.MoveReport{Outcome: storage.Damaged, Error: damage})
 		}
 	}
 
@@ -62,7 +62,7 @@ func (v moveAttempt) useCopy(ctx context.Context, m protection.Move) error {
 	if m.SourceDown && m.Current != nil && needsRecheck && v.Available(ctx, m.Current.Reservation()) {
 		return permanent(m.FromHost + " has returned with newer data")
 	}
-	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: protection.Transfer{
+	return v.report(ctx, storage.MoveReport{Outcome: storage.Copied, Transfer: storage.Transfer{
 		Bytes: copied.Bytes, Seconds: v.since(began).Seconds(), BackupTime: state.Time,
 	}})
 }
@@ -73,7 +73,7 @@ const sourceRecheckAge = 20 * time.Second
 func permanent(text string) error { return &wire.Error{Message: text, Permanent: true} }
 
 // settleCopy has a node confirm that a move's copy is complete, and that nothing writes to it.
-func (v moveAttempt) settleCopy(ctx context.Context, m protection.Move) (wire.Result, error) {
+func (v moveAttempt) settleCopy(ctx context.Context, m storage.Move) (wire.Result, error) {
 	state, err := v.call(ctx, m.From.Reservation(), wire.Request{Operation: wire.Check}, nil, nil)
 	operation := wire.Idle // a task that was left behind may still be running
 	switch {
@@ -100,13 +100,13 @@ const (
 
 // newCopyPass returns a function for the passes to a move's secondary volumes. The first of them compares all
 // data, so it continues from whatever the volumes have, and repairs a standby copy that has decayed.
-func (v moveAttempt) newCopyPass(ctx context.Context, m protection.Move) copyPass {
+func (v moveAttempt) newCopyPass(ctx context.Context, m storage.Move) copyPass {
 	first, previous := true, ""
 	return func(source placement.Reservation, stage passStage) (result wire.Result, err error) {
 		p := protection.Pass{Source: source, Copy: m.Secondary.Reservation(), Seeds: m.Copier.Seeds}
 		options := wire.PassOptions{ForFill: !m.UpdatesStandby(), Stopped: stage == stopped, Compare: first}
 		if first && m.Error != "" && v.Available(ctx, source) {
-			if err := v.report(ctx, protection.MoveReport{Outcome: protection.Progressing}); err != nil {
+			if err := v.report(ctx, storage.MoveReport{Outcome: storage.Progressing}); err != nil {
 				return result, err
 			}
 		}
@@ -133,17 +133,17 @@ func (v moveAttempt) newCopyPass(ctx context.Context, m protection.Move) copyPas
 }
 
 // readSource returns the move with its source, whose generation can change between passes.
-func (v moveAttempt) readSource(ctx context.Context) (protection.Move, error) {
+func (v moveAttempt) readSource(ctx context.Context) (storage.Move, error) {
 	m, err := v.read(ctx)
 	if err == nil && (m.Current == nil || m.Current.ID() != m.Source) {
-		err = services.ErrObsolete
+		err = storage.ErrObsolete
 	}
 	return m, err
 }
 
 // copyUntilSmall repeats passes while they get shorter, and then lets the scheduler stop the instance.
 func (v moveAttempt) copyUntilSmall(ctx context.Context, pass copyPass) error {
-	var first protection.Transfer
+	var first storage.Transfer
 	for n, previous := 0, time.Duration(0); n < maxPasses; n++ {
 		m, err := v.readSource(ctx)
 		if err != nil {
@@ -156,14 +156,14 @@ func (v moveAttempt) copyUntilSmall(ctx context.Context, pass copyPass) error {
 		}
 		took := v.since(began)
 		if n == 0 {
-			first = protection.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
+			first = storage.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
 		}
 		if took < shortPass || (n > 0 && took > previous*7/10) {
 			break
 		}
 		previous = took
 	}
-	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: first})
+	return v.report(ctx, storage.MoveReport{Outcome: storage.Copied, Transfer: first})
 }
 
 func (v moveAttempt) finishCopy(ctx context.Context, pass copyPass) error {
@@ -172,7 +172,7 @@ func (v moveAttempt) finishCopy(ctx context.Context, pass copyPass) error {
 		if err != nil {
 			return err
 		}
-		if m.Phase == protection.Finalizing {
+		if m.Phase == storage.Finalizing {
 			finalized, err := v.fenceSource(ctx, m)
 			if err != nil {
 				return err

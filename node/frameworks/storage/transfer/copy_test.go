@@ -16,7 +16,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -27,6 +27,20 @@ func must[T any](value T, err error) T {
 		panic(err)
 	}
 	return value
+}
+
+// storedCopy is the stored form of a copy.
+type storedCopy struct {
+	services.Instance
+	Generation uint64 `json:"generation,omitempty"`
+}
+
+// copyingMove returns the stored form of the relocation "m" of /db. from may be nil.
+func copyingMove(source string, from, secondary *storedCopy) map[string]any {
+	return map[string]any{
+		"id": "m", "service": "/db", "kind": storage.Relocation, "phase": storage.Copying, "source": source,
+		"from": from, "standby": secondary,
+	}
 }
 
 // movingScheduler has the move "m" of a stopped instance, from the agent 1 to the agent 2.
@@ -44,29 +58,26 @@ func movingSchedulerWith(generation uint64, toStandby bool) *services.Scheduler 
 
 	a := must(must(definition.Parse([]byte(`{"id":"/db","cmd":"serve",
 		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
-	on := func(agent string) *services.Instance {
+	on := func(agent string) *storedCopy {
 		id := placement.InstanceID("/db", "00000000-0000-4000-8000-00000000000"+agent)
-		return &services.Instance{
+		return &storedCopy{Generation: generation, Instance: services.Instance{
 			Service: "/db", Task: placement.TaskID(id, 1), Dormant: true, Role: a.Role, Agent: agent,
-			Volumes: []placement.Volume{{Path: "data", ID: agent}}, Generation: generation,
-		}
+			Volumes: []placement.Volume{{Path: "data", ID: agent}},
+		}}
 	}
-	var from *services.Instance
+	var from *storedCopy
 	if toStandby {
 		from = on("2")
 	}
 	return must(services.New([32]byte{}, map[string][]byte{
 		"service/db":               must(json.Marshal(map[string]any{"app": a, "same": true})),
 		"instance/" + on("1").Task: must(json.Marshal(on("1"))),
-		"move/m": must(json.Marshal(protection.Move{
-			ID: "m", Service: "/db", Kind: protection.Relocation, Phase: protection.Copying, Source: on("1").ID(),
-			Secondary: on("2"), From: from,
-		})),
+		"move/m":                   must(json.Marshal(copyingMove(on("1").ID(), from, on("2")))),
 	}, placementtest.Policy(&cluster)))
 }
 
 // runCopy runs that move against nodes that respond to Idle with the given event. It returns their requests.
-func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []string, _ protection.Move, _ error) {
+func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []string, _ storage.Move, _ error) {
 	var serving sync.WaitGroup
 	serve := func(conn net.Conn, node string) {
 		in := wire.NewReader(conn)
@@ -95,10 +106,10 @@ func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []s
 			return near, nil
 		},
 	})
-	m := must(s.MoveByID("m"))
+	m := must(s.Storage().MoveByID("m"))
 	err := moveAttempt{w.Worker, &job{attempt: m.Attempt}, "m"}.copyInstance(t.Context(), m)
 	serving.Wait()
-	return requests, must(s.MoveByID("m")), err
+	return requests, must(s.Storage().MoveByID("m")), err
 }
 
 func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
@@ -117,7 +128,7 @@ func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			got, m, err := runCopy(t, movingSchedulerWith(0, c.toStandby), wire.Event{Result: &wire.Result{Unfenced: true}})
-			if !slices.Equal(got, c.want) || m.Phase != protection.Switched || !m.Unfenced {
+			if !slices.Equal(got, c.want) || m.Phase != storage.Switched || !m.Unfenced {
 				t.Errorf("got the requests %q and the move %+v (%v), want %q and a switch with a warning", got, m, err, c.want)
 			}
 			inUse := wire.Event{Error: &wire.Error{Message: "in use"}}
@@ -152,7 +163,7 @@ func TestMoveContinuesIfItsInstanceResumesDuringARequest(t *testing.T) {
 					return near, nil
 				},
 				Log: slog.New(slog.DiscardHandler),
-			}).runMove(t.Context(), &job{attempt: must(s.MoveByID("m")).Attempt}, "m")
+			}).runMove(t.Context(), &job{attempt: must(s.Storage().MoveByID("m")).Attempt}, "m")
 			if !slices.Equal(exports, want) {
 				t.Errorf("with generation %d in the records, the exports named %v, want %v", recorded, exports, want)
 			}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -35,8 +35,8 @@ func (j *job) setProgress(p wire.Progress) { j.progress.Store(&p) }
 
 // storedWork is what the catalog wants done.
 type storedWork struct {
-	moves          []protection.Move
-	backups        []services.BackupStatus
+	moves          []storage.Move
+	backups        []storage.BackupStatus
 	failingBackups int
 	passes         []protection.Pass
 	searches       []protection.BackupSearch
@@ -66,7 +66,7 @@ type jobSpec struct {
 	run     func(context.Context, *job)
 }
 
-func needsJob(m protection.Move) bool { return m.Active() && m.Phase != protection.Reserving }
+func needsJob(m storage.Move) bool { return m.Active() && m.Phase != storage.Reserving }
 
 // jobsFor returns the jobs for the stored work, by their keys in Worker.jobs.
 func (w *Worker) jobsFor(work storedWork) map[string]jobSpec {
@@ -95,7 +95,7 @@ func (w *Worker) jobsFor(work storedWork) map[string]jobSpec {
 	return specs
 }
 
-func backupKey(b services.BackupStatus) string { return fmt.Sprint(b.Service, " ", b.Index) }
+func backupKey(b storage.BackupStatus) string { return fmt.Sprint(b.Service, " ", b.Index) }
 
 // update stops the jobs whose work has become obsolete, and then starts those that are missing.
 func (w *Worker) update(ctx context.Context) error {

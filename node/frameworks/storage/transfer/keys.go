@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/encryption"
 )
 
@@ -42,7 +42,7 @@ func (w *Worker) definition(ctx context.Context, service string) (definition.Bac
 }
 
 // CheckKeys returns why the keys of services would fail their next backup or restore, by service ID.
-func (w *Worker) CheckKeys(all []services.BackupStatus) map[string]string {
+func (w *Worker) CheckKeys(all []storage.BackupStatus) map[string]string {
 	failures, read := map[string]string{}, map[string]encryption.Keys{}
 	for _, b := range all {
 		secret := b.Backup.KeySecret

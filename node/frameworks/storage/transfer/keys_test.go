@@ -14,7 +14,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -55,7 +56,7 @@ func TestEncryptedBackupSendsNoPrivateKey(t *testing.T) {
 		}
 		return nil
 	})
-	due := services.BackupStatus{VolumeSet: services.VolumeSet{Service: "/db"}, Backup: definition.Backup{KeySecret: key}}
+	due := storage.BackupStatus{VolumeSet: storage.VolumeSet{Service: "/db"}, Backup: definition.Backup{KeySecret: key}}
 	_, scheduled := w.backUpCurrent(t.Context(), due)
 	_, group := w.BackUpGroupVolume(t.Context(), GroupTransfer{Keys: must(w.Keys(key, "", ""))}, nil, nil)
 	for _, err := range []error{scheduled, group} {
@@ -71,9 +72,9 @@ func TestCheckKeysFindsWhatWouldFailARestore(t *testing.T) {
 		key.String(): "", fmt.Sprint(other, "\n# earlier\n", key): "", "": "no longer", "missing": "not exist",
 		"password": "expected an age key", other.String(): "lacks the key", key.Recipient().String(): "needs the private",
 	} {
-		b := services.BackupStatus{Backup: definition.Backup{KeySecret: secret, OnLoss: definition.RestoreOnLoss}}
+		b := storage.BackupStatus{Backup: definition.Backup{KeySecret: secret, OnLoss: definition.RestoreOnLoss}}
 		b.Recipient = key.Recipient().String()
-		got := workerWithNode(nil).CheckKeys([]services.BackupStatus{b})[""]
+		got := workerWithNode(nil).CheckKeys([]storage.BackupStatus{b})[""]
 		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -98,7 +99,7 @@ func TestRestoreNeverChoosesAbandonedData(t *testing.T) {
 			must(out.Write(must(json.Marshal(c.stored))))
 			return nil
 		}).Worker}
-		m := protection.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{}}
+		m := storage.Move{Service: "/db", Archive: "/b", Secondary: &storage.Copy{}}
 		m, err := v.chooseOnBranch(t.Context(), m, Leader, q, protection.Branch{Location: c.restored})
 		if (err != nil) != (c.want == "") || err == nil && m.Archive != c.want {
 			t.Errorf("got %s and error %v, want %q", m.Archive, err, c.want)

@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/wire"
 	"muster/offers/extension/generation"
 )
@@ -32,16 +31,16 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		if err == nil {
 			err = v.step(ctx, m)
 		}
-		if ctx.Err() != nil || errors.Is(err, services.ErrObsolete) {
+		if ctx.Err() != nil || errors.Is(err, storage.ErrObsolete) {
 			return
 		}
-		if err == nil || (outcomeOf(err) == protection.Outdated && v.resumedSince(ctx, m)) {
+		if err == nil || (outcomeOf(err) == storage.Outdated && v.resumedSince(ctx, m)) {
 			continue
 		}
 		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
 		j.setProgress(wire.Progress{})
-		failure := protection.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
-		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || w.pauseBeforeRetry(ctx, &retry) != nil {
+		failure := storage.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
+		if errors.Is(v.report(ctx, failure), storage.ErrObsolete) || w.pauseBeforeRetry(ctx, &retry) != nil {
 			return
 		}
 	}
@@ -49,43 +48,43 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 
 // resumedSince reports whether the instance has restarted on its fenced volumes since m was read, as it does after an
 // interrupted switch. A request that is based on m then names an outdated generation, although the records are current.
-func (v moveAttempt) resumedSince(ctx context.Context, m protection.Move) bool {
+func (v moveAttempt) resumedSince(ctx context.Context, m storage.Move) bool {
 	now, err := v.read(ctx)
 	if err != nil || m.Current == nil || now.Current == nil {
 		return false
 	}
-	before := m.Current.Generation
-	return now.Current.Generation > before && now.Current.Generation == generation.Resumed(before)
+	before := m.Current.Generation()
+	return now.Current.Generation() > before && now.Current.Generation() == generation.Resumed(before)
 }
 
 var errNotCreated = errors.New("the target node does not have the reserved volumes")
 
-func outcomeOf(err error) protection.MoveOutcome {
+func outcomeOf(err error) storage.MoveOutcome {
 	switch failure, ok := errors.AsType[*wire.Error](err); {
 	case errors.Is(err, errNotCreated):
-		return protection.NotCreated
+		return storage.NotCreated
 	case ok && failure.Outdated:
-		return protection.Outdated
+		return storage.Outdated
 	case ok && failure.Permanent:
-		return protection.FailedPermanently
+		return storage.FailedPermanently
 	}
-	return protection.Interrupted
+	return storage.Interrupted
 }
 
-func (v moveAttempt) read(ctx context.Context) (protection.Move, error) {
-	var m protection.Move
+func (v moveAttempt) read(ctx context.Context) (storage.Move, error) {
+	var m storage.Move
 	if err := v.cfg.Do(ctx, func(c Catalog, _ time.Time) (err error) {
 		if m, err = c.MoveByID(v.id); err != nil || m.Attempt != v.attempt || !m.Active() {
-			return services.ErrObsolete
+			return storage.ErrObsolete
 		}
 		return nil
 	}); err != nil {
-		return protection.Move{}, err // the function may still be writing to m
+		return storage.Move{}, err // the function may still be writing to m
 	}
 	return m, nil
 }
 
-func (v moveAttempt) report(ctx context.Context, r protection.MoveReport) error {
+func (v moveAttempt) report(ctx context.Context, r storage.MoveReport) error {
 	r.ID, r.Attempt = v.id, v.attempt
 	return v.cfg.Do(ctx, func(c Catalog, now time.Time) error { return c.ReportMove(now, r) })
 }
@@ -96,14 +95,14 @@ func (v moveAttempt) awaitChange(ctx context.Context, timeout time.Duration) (bo
 	return received != nil, err
 }
 
-func (v moveAttempt) step(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) step(ctx context.Context, m storage.Move) error {
 	switch {
-	case m.Phase == protection.Copying:
+	case m.Phase == storage.Copying:
 		if err := v.awaitVolumes(ctx, m.Secondary.Reservation()); err != nil {
 			return err
 		}
 		if m.Reverting {
-			return v.report(ctx, protection.MoveReport{Outcome: protection.Copied})
+			return v.report(ctx, storage.MoveReport{Outcome: storage.Copied})
 		}
 		if m.CopiesInstance() {
 			return v.copyInstance(ctx, m)
@@ -112,10 +111,10 @@ func (v moveAttempt) step(ctx context.Context, m protection.Move) error {
 			return v.useCopy(ctx, m)
 		}
 		return v.restore(ctx, m)
-	case m.Phase == protection.Sealed:
+	case m.Phase == storage.Sealed:
 	case m.CopiesInstance():
 		return errors.New("the copy was interrupted")
-	case m.Phase == protection.Finalizing:
+	case m.Phase == storage.Finalizing:
 		finalized, err := v.fenceSource(ctx, m)
 		if err != nil {
 			return err
@@ -145,10 +144,10 @@ func (w *Worker) awaitVolumes(ctx context.Context, at placement.Reservation) err
 // fenceSource has the instance's node confirm that its volumes are unused, and raise their generation. The scheduler's
 // view is not enough: a task that seems lost may still run, or be restarted, on a node that was cut off. It returns the
 // report that completes the move.
-func (v moveAttempt) fenceSource(ctx context.Context, m protection.Move) (protection.MoveReport, error) {
+func (v moveAttempt) fenceSource(ctx context.Context, m storage.Move) (storage.MoveReport, error) {
 	if m.Current == nil || m.Current.ID() != m.Source {
-		return protection.MoveReport{}, services.ErrObsolete
+		return storage.MoveReport{}, storage.ErrObsolete
 	}
 	result, err := v.call(ctx, m.Current.Reservation(), wire.Request{Operation: wire.Idle}, nil, nil)
-	return protection.MoveReport{Outcome: protection.Finalized, Unfenced: result.Unfenced}, err
+	return storage.MoveReport{Outcome: storage.Finalized, Unfenced: result.Unfenced}, err
 }

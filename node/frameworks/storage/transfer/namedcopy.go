@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
 
 // This file reads a copy as it is. Only the copy's own node takes part.
 
-// ArchiveCopy is like Backup for any result of Scheduler.CopyToRead. The archive has the time of the copy's data.
+// ArchiveCopy is like Backup for any result of Catalog.CopyToRead. The archive has the time of the copy's data.
 func (w *Worker) ArchiveCopy(
-	ctx context.Context, v services.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
+	ctx context.Context, v storage.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
 	v, err := w.asOnNode(ctx, v)
 	if err != nil {
@@ -36,7 +36,7 @@ func (w *Worker) ArchiveCopy(
 		Operation: wire.Backup, Service: v.Service, Index: index, Store: to.Store, Recipient: to.Recipient,
 		FromCopy: v.IsPassive(), Time: v.AsOf,
 	}, progress, data)
-	result.Copy = services.CopyID(v.Instance)
+	result.Copy = storage.CopyID(v.Instance)
 	if damage := damageOf(result, err); damage != "" && to.Store == nil {
 		err = errors.Join(err, w.recordVerification(ctx, v, time.Time{}, damage))
 	}
@@ -45,7 +45,7 @@ func (w *Worker) ArchiveCopy(
 
 // VerifyCopy compares a standby copy with the digest of its last pass. Other copies have no digest, so it only reads all
 // their data, and leaves Result.Verified zero.
-func (w *Worker) VerifyCopy(ctx context.Context, v services.VolumeSet, progress func(wire.Progress)) (wire.Result, error) {
+func (w *Worker) VerifyCopy(ctx context.Context, v storage.VolumeSet, progress func(wire.Progress)) (wire.Result, error) {
 	v, err := w.asOnNode(ctx, v)
 	if err != nil {
 		return wire.Result{}, err
@@ -61,7 +61,7 @@ func (w *Worker) VerifyCopy(ctx context.Context, v services.VolumeSet, progress 
 	return result, err
 }
 
-func (w *Worker) recordVerification(ctx context.Context, v services.VolumeSet, verified time.Time, damage string) error {
+func (w *Worker) recordVerification(ctx context.Context, v storage.VolumeSet, verified time.Time, damage string) error {
 	return w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		c.RecordVerification(v.Instance, protection.Condition{Reported: now, Verified: verified, Damage: damage})
 		return nil
@@ -77,7 +77,7 @@ const (
 // DateOrphans asks the nodes of orphaned volumes whether those are complete standby copies, and from when. A node that
 // does not respond is asked again by the next call.
 func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) error {
-	var orphans []services.VolumeSet
+	var orphans []storage.VolumeSet
 	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
 		orphans = c.UndatedOrphans(machines)
 		return nil
@@ -85,7 +85,7 @@ func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) 
 		return err
 	}
 	orphans = orphans[:min(len(orphans), maxDatedOrphans)]
-	settle := func(ctx context.Context, v services.VolumeSet) (wire.Result, error) {
+	settle := func(ctx context.Context, v storage.VolumeSet) (wire.Result, error) {
 		return w.call(ctx, v.Reservation, wire.Request{Operation: wire.Settle}, nil, nil)
 	}
 	results, errs := queryConcurrently(ctx, w, orphans, settle)

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/wire"
 )
 

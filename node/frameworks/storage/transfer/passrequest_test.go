@@ -13,7 +13,7 @@ import (
 func startStandbyJob(t *testing.T) (_ *standbyRig, source string) {
 	r := newStandbyRig()
 	r.passTime = 10 * time.Second
-	source = r.s.Passes()[0].Source.Instance
+	source = r.s.Storage().Passes()[0].Source.Instance
 	if err := r.update(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -24,7 +25,7 @@ func TestNodeInAnotherPoolGetsNoBackupCredentials(t *testing.T) {
 	w := newLiveWorker(LiveConfig{
 		Do: func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 	})
-	v := services.VolumeSet{Service: "/db", Reservation: placement.Reservation{Agent: "1"}}
+	v := storage.VolumeSet{Service: "/db", Reservation: placement.Reservation{Agent: "1"}}
 	_, err := w.Backup(t.Context(), v, Target{Store: &wire.Store{Credentials: []byte("key")}}, nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "in the pool default") {
 		t.Errorf("got %v, want an error that names the node's pool", err)

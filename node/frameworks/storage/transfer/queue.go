@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 )
 
 // passQueue names a queue, and how many may be served concurrently.
@@ -33,7 +33,7 @@ func (w *Worker) enterQueues(ctx context.Context, obsolete Signal, all ...passQu
 		exits = append(exits, exit)
 		received, err := w.cfg.Runtime.Wait(ctx, Forever, obsolete, admitted)
 		if err == nil && received != admitted {
-			err = services.ErrObsolete
+			err = storage.ErrObsolete
 		}
 		if err != nil {
 			leave()

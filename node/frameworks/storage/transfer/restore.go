@@ -10,12 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
 
-func (v moveAttempt) restore(ctx context.Context, m protection.Move) error {
+func (v moveAttempt) restore(ctx context.Context, m storage.Move) error {
 	reader, err := v.chooseReader(ctx, m)
 	if err != nil {
 		return err
@@ -44,7 +45,7 @@ func (v moveAttempt) restore(ctx context.Context, m protection.Move) error {
 		return err
 	}
 	v.setProgress(wire.Progress{})
-	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: protection.Transfer{
+	return v.report(ctx, storage.MoveReport{Outcome: storage.Copied, Transfer: storage.Transfer{
 		Bytes: result.Bytes, Seconds: v.since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
 		Lineage: result.Lineage,
 	}})
@@ -52,7 +53,7 @@ func (v moveAttempt) restore(ctx context.Context, m protection.Move) error {
 
 // sendRestore sends a request to the target, followed by an archive, which it closes.
 func (v moveAttempt) sendRestore(
-	ctx context.Context, m protection.Move, r wire.Request, archive io.ReadCloser,
+	ctx context.Context, m storage.Move, r wire.Request, archive io.ReadCloser,
 ) (wire.Result, error) {
 	s, err := v.open(ctx, m.Secondary.Reservation(), r)
 	if err != nil {
@@ -72,7 +73,7 @@ func (v moveAttempt) sendRestore(
 
 // relayRestore passes a backup from the reader's directory to the target. The keys go only to the target.
 func (v moveAttempt) relayRestore(
-	ctx context.Context, m protection.Move, reader Node, r wire.Request,
+	ctx context.Context, m storage.Move, reader Node, r wire.Request,
 ) (wire.Result, error) {
 	fetch := wire.Request{Operation: wire.Fetch, Service: r.Service, Index: r.Index, Store: r.Store}
 	r.Store = nil
@@ -91,7 +92,7 @@ func (v moveAttempt) relayRestore(
 	s.Close()
 	join()
 
-	if fetchErr != nil && outcomeOf(err) == protection.Interrupted {
+	if fetchErr != nil && outcomeOf(err) == storage.Interrupted {
 		err = fetchErr
 	}
 	result.Location = fetched.Location
@@ -99,7 +100,7 @@ func (v moveAttempt) relayRestore(
 }
 
 // restoreRequest chooses the backup and the keys for a restore.
-func (v moveAttempt) restoreRequest(ctx context.Context, m protection.Move, reader Node) (wire.Request, error) {
+func (v moveAttempt) restoreRequest(ctx context.Context, m storage.Move, reader Node) (wire.Request, error) {
 	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index, SizePercent: m.SizePercent}
 	definition, err := v.definition(ctx, m.Service)
 	if err != nil {
@@ -131,8 +132,8 @@ func (v moveAttempt) restoreRequest(ctx context.Context, m protection.Move, read
 // chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because the
 // target does not know which data was abandoned.
 func (v moveAttempt) chooseOnBranch(
-	ctx context.Context, m protection.Move, reader Node, q backups.Query, live protection.Branch,
-) (protection.Move, error) {
+	ctx context.Context, m storage.Move, reader Node, q backups.Query, live protection.Branch,
+) (storage.Move, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil {
 		return m, err
@@ -157,7 +158,7 @@ func (v moveAttempt) chooseOnBranch(
 }
 
 // restoreSource returns the store from which the target of a restore reads.
-func (v moveAttempt) restoreSource(m protection.Move, q backups.Query) (*wire.Store, error) {
+func (v moveAttempt) restoreSource(m storage.Move, q backups.Query) (*wire.Store, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err

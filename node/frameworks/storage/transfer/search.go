@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -27,7 +28,7 @@ func (w *Worker) runSearch(ctx context.Context, search protection.BackupSearch) 
 
 	err := w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 		if failure != nil {
-			c.FailBackupSearch(now, search, failure.Error(), outcomeOf(failure) == protection.FailedPermanently)
+			c.FailBackupSearch(now, search, failure.Error(), outcomeOf(failure) == storage.FailedPermanently)
 		} else {
 			c.FinishBackupSearch(now, search, found, untrusted...)
 		}
@@ -64,7 +65,7 @@ func (w *Worker) searchBackups(
 	w.forEach(len(nodes), maxListings, func(n int) { lists[n], errs[n] = w.listOn(ctx, nodes[n], search.Service, store) })
 	for _, err := range errs {
 		// A permanent error means that the node has no such directory, or cannot ever list it.
-		if err != nil && outcomeOf(err) != protection.FailedPermanently {
+		if err != nil && outcomeOf(err) != storage.FailedPermanently {
 			return nil, nil, err
 		}
 	}

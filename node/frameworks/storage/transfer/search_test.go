@@ -17,7 +17,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 	"muster/offers/extension/pool"
@@ -48,12 +48,12 @@ func TestServiceWaitsUntilItsStoreHasBeenRead(t *testing.T) {
 			w.live.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
 			began := time.Now()
 			s.Tick(began)
-			for len(s.BackupSearches()) > 0 && time.Since(began) < 5*time.Minute {
-				search := s.BackupSearches()[0]
+			for len(s.Storage().BackupSearches()) > 0 && time.Since(began) < 5*time.Minute {
+				search := s.Storage().BackupSearches()[0]
 				search.Nodes = []placement.Node{{Agent: "a"}}
 				w.runSearch(t.Context(), search)
 			}
-			if waits := len(s.BackupSearches()) > 0; waits != test.waits {
+			if waits := len(s.Storage().BackupSearches()) > 0; waits != test.waits {
 				t.Errorf("%s: the service waits: %v, want %v", name, waits, test.waits)
 			}
 		})
@@ -121,10 +121,10 @@ func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
 	s := schedulerWithNewService("restore")
 	w.live.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
 	s.Tick(time.Now())
-	search := s.BackupSearches()[0]
+	search := s.Storage().BackupSearches()[0]
 	search.Nodes, search.Excluded["shop"] = []placement.Node{*shop}, true
 	w.runSearch(t.Context(), search)
-	if got := s.Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "only a worker") {
+	if got := s.Storage().Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "only a worker") {
 		t.Errorf("got %+v, want an instance that waits for a user", got)
 	}
 }
@@ -145,9 +145,9 @@ func TestSearchWithTooManyHostsNeverFinishes(t *testing.T) {
 		w.live.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
 		s.App("/db").Replication = "global"
 		s.Tick(time.Now())
-		search := s.BackupSearches()[0]
+		search := s.Storage().BackupSearches()[0]
 		search.Nodes = []placement.Node{{Agent: "shop", Host: "shop"}}
-		if w.runSearch(t.Context(), search); len(s.BackupSearches()) != 1 {
+		if w.runSearch(t.Context(), search); len(s.Storage().BackupSearches()) != 1 {
 			t.Error("the search has finished")
 		}
 		if _, _, err := w.searchBackups(t.Context(), search); !strings.Contains(fmt.Sprint(err), "shop lists the most") {

@@ -10,19 +10,19 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
 
-// Volumes with a common writer are backed up at one instant: see services.Scheduler.BackupSet. They have separate
-// archives only if services.Scheduler.SharesArchive does not apply.
+// Volumes with a common writer are backed up at one instant: see storage.Catalog.BackupSet. They have separate
+// archives only if storage.Catalog.SharesArchive does not apply.
 
 func (w *Worker) readBackups(
-	ctx context.Context, read func(Catalog) []services.BackupStatus,
-) ([]services.BackupStatus, error) {
-	var all []services.BackupStatus
+	ctx context.Context, read func(Catalog) []storage.BackupStatus,
+) ([]storage.BackupStatus, error) {
+	var all []storage.BackupStatus
 	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
 		all = read(c)
 		return nil
@@ -34,7 +34,7 @@ func (w *Worker) readBackups(
 
 // runSetBackup makes one attempt at the backups of a set, unless the job of another member has just made it.
 // The backup of an offline node may be a set of one.
-func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
+func (w *Worker) runSetBackup(ctx context.Context, due storage.BackupStatus) {
 	leave, err := w.enterQueues(ctx, nil, passQueue{cmp.Or(due.SetKey, backupKey(due)), 1})
 	if err != nil {
 		return // the job was canceled
@@ -84,12 +84,12 @@ func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
 // readDueSet returns the members of a backup's set in the order of their backups, or nil if it no longer has to run.
 // It updates due.Copies.
 func (w *Worker) readDueSet(
-	ctx context.Context, due *services.BackupStatus,
-) (_ []services.BackupStatus, oneArchive bool, _ error) {
+	ctx context.Context, due *storage.BackupStatus,
+) (_ []storage.BackupStatus, oneArchive bool, _ error) {
 	var shared bool
-	set, err := w.readBackups(ctx, func(c Catalog) []services.BackupStatus {
-		set := slices.DeleteFunc(c.BackupSet(due.Service, due.Index), func(b services.BackupStatus) bool {
-			return b.State == services.Lost
+	set, err := w.readBackups(ctx, func(c Catalog) []storage.BackupStatus {
+		set := slices.DeleteFunc(c.BackupSet(due.Service, due.Index), func(b storage.BackupStatus) bool {
+			return b.State == storage.Lost
 		})
 		shared = c.SharesArchive(set)
 		return set
@@ -98,23 +98,23 @@ func (w *Worker) readDueSet(
 		return nil, false, err
 	}
 	if set == nil && due.SetKey == "" {
-		return []services.BackupStatus{*due}, false, nil
+		return []storage.BackupStatus{*due}, false, nil
 	}
 
-	at := slices.IndexFunc(set, func(b services.BackupStatus) bool { return b.Service == due.Service && b.Index == due.Index })
+	at := slices.IndexFunc(set, func(b storage.BackupStatus) bool { return b.Service == due.Service && b.Index == due.Index })
 	if at < 0 || !set[at].Runnable() {
 		return nil, false, nil
 	}
 	due.Copies = set[at].Copies
 	if !shared { // a failing member comes first, or retention would replace the backups that match its last one
-		slices.SortStableFunc(set, func(a, b services.BackupStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) })
+		slices.SortStableFunc(set, func(a, b storage.BackupStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) })
 	}
 	return set, shared, nil
 }
 
 // BackUpSet takes manual backups of a set, each to its backup.to. It returns the result of the first.
 func (w *Worker) BackUpSet(
-	ctx context.Context, set []services.BackupStatus, progress func(wire.Progress),
+	ctx context.Context, set []storage.BackupStatus, progress func(wire.Progress),
 ) (_ wire.Result, err error) {
 	plans := make([]plannedBackup, len(set))
 	for n, b := range set {
@@ -243,20 +243,20 @@ const singleVolumeAdvice = "name a backup that `muster volume show` lists, or re
 
 // chooseCommonBackup returns m with the name of the newest backup of an instant for which the other volumes that are
 // being restored have backups too. It returns m unchanged if there are no such volumes.
-func (v moveAttempt) chooseCommonBackup(ctx context.Context, m protection.Move, reader Node) (protection.Move, error) {
-	others, err := v.readBackups(ctx, func(c Catalog) []services.BackupStatus {
+func (v moveAttempt) chooseCommonBackup(ctx context.Context, m storage.Move, reader Node) (storage.Move, error) {
+	others, err := v.readBackups(ctx, func(c Catalog) []storage.BackupStatus {
 		return c.RestoredWith(m.Service, m.Index)
 	})
 	if err != nil || len(others) == 0 {
 		return m, err
 	}
-	own := services.BackupStatus{}
-	own.VolumeSet = services.VolumeSet{Service: m.Service, Index: m.Index}
+	own := storage.BackupStatus{}
+	own.VolumeSet = storage.VolumeSet{Service: m.Service, Index: m.Index}
 	own.Role = m.Secondary.Role
 	own.Backup.To, own.Backup.Secret = m.Archive, m.Secret
 	var lists []backups.Listing
 	var names []string
-	for n, b := range append([]services.BackupStatus{own}, others...) {
+	for n, b := range append([]storage.BackupStatus{own}, others...) {
 		store, err := v.Store(b.Backup.To, b.Backup.Secret, b.Service, b.Role)
 		if err != nil {
 			return m, err

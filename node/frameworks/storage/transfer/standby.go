@@ -9,7 +9,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -48,7 +49,7 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 
 // adoptPass makes the job of the standby copy that a move updates the move's first job. That job exits after its
 // running pass, because canceling the pass would lose the data in flight.
-func (w *Worker) adoptPass(m protection.Move) {
+func (w *Worker) adoptPass(m storage.Move) {
 	if !m.UpdatesStandby() {
 		return
 	}

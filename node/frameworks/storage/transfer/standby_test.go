@@ -19,7 +19,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
@@ -58,7 +59,7 @@ func newStandbyRig() *standbyRig {
 	r.entries = map[string][]byte{
 		"service/db":              must(json.Marshal(map[string]any{"app": a, "same": true})),
 		"instance/" + live.Task:   must(json.Marshal(live)),
-		"standby/" + standby.ID(): must(json.Marshal(protection.Standby{Copy: standby, Source: live.ID(), Time: time.Now()})),
+		"standby/" + standby.ID(): must(json.Marshal(map[string]any{"copy": standby, "source": live.ID(), "time": time.Now()})),
 	}
 	r.s = must(services.New([32]byte{}, r.entries, r.policy))
 	r.s.Tick(time.Now())
@@ -126,7 +127,7 @@ func TestBackupIsTakenFromAFreshCopyIfPossible(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			must(r.Backup(t.Context(), must(r.s.VolumesAt("/db", nil)), Target{Store: &wire.Store{Location: c.to}}, nil, nil))
+			must(r.Backup(t.Context(), must(r.s.Storage().VolumesAt("/db", nil)), Target{Store: &wire.Store{Location: c.to}}, nil, nil))
 			if got := fmt.Sprint(r.requests); got != c.want {
 				t.Errorf("%+v: got %s", c, got)
 			}
@@ -141,7 +142,7 @@ func TestOnlyAScheduledBackupAcceptsAVolumeWhoseDataHasLeft(t *testing.T) {
 		{Location: "/other", Scheduled: true}: "shop backup even if relocated",
 	} {
 		r := newStandbyRig()
-		v := must(r.s.VolumesAt("/db", nil))
+		v := must(r.s.Storage().VolumesAt("/db", nil))
 		v.HasGroupBackups = true
 		must(r.Backup(t.Context(), v, Target{Store: store}, nil, nil))
 		if !slices.Contains(r.requests, want) {
@@ -153,7 +154,7 @@ func TestOnlyAScheduledBackupAcceptsAVolumeWhoseDataHasLeft(t *testing.T) {
 func TestRestoreReadsTheDirectoryOfTheCopysNode(t *testing.T) {
 	for _, archive := range []string{"/b", "/b/" + officeBackup.Name()} {
 		r := newStandbyRig()
-		m := protection.Move{Service: "/db", Archive: archive, Secondary: &services.Instance{Agent: "shop"}}
+		m := storage.Move{Service: "/db", Archive: archive, Secondary: &storage.Copy{Agent: "shop"}}
 		err := moveAttempt{Worker: r.Worker, job: &job{}}.restore(t.Context(), m)
 		if !slices.Contains(r.requests, "shop restore archive") {
 			t.Errorf("%s: got the requests %q (%v)", archive, r.requests, err)
@@ -164,22 +165,22 @@ func TestRestoreReadsTheDirectoryOfTheCopysNode(t *testing.T) {
 func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
 	r := newStandbyRig()
 	r.failing = "office settle"
-	standby := &services.Instance{Agent: "office"}
-	err := moveAttempt{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), protection.Move{From: standby, Secondary: standby})
-	if outcomeOf(err) != protection.FailedPermanently {
+	standby := &storage.Copy{Agent: "office"}
+	err := moveAttempt{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), storage.Move{From: standby, Secondary: standby})
+	if outcomeOf(err) != storage.FailedPermanently {
 		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
 	}
 }
 
 func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
-	standby := &services.Instance{Agent: "office"}
-	for want, m := range map[string]protection.Move{
+	standby := &storage.Copy{Agent: "office"}
+	for want, m := range map[string]storage.Move{
 		"other data":   {FromLineage: "1000000000bbbbbb"},
-		"has returned": {SourceDown: true, Current: &services.Instance{Agent: "shop"}},
+		"has returned": {SourceDown: true, Current: &storage.Copy{Agent: "shop"}},
 	} {
 		m.From, m.Secondary = standby, standby
 		err := moveAttempt{Worker: newStandbyRig().Worker, job: &job{}}.useCopy(t.Context(), m)
-		if outcomeOf(err) != protection.FailedPermanently || !strings.Contains(err.Error(), want) {
+		if outcomeOf(err) != storage.FailedPermanently || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)
 		}
 	}
@@ -187,11 +188,11 @@ func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
 
 func TestScheduledBackupWaitsForTheCopyUnlessThatFails(t *testing.T) {
 	r := newStandbyRig() // no job has started, as just after a node has returned
-	due := services.BackupStatus{VolumeSet: services.VolumeSet{Service: "/db"}, Backup: definition.Backup{To: "/b"}, Attempted: true}
+	due := storage.BackupStatus{VolumeSet: storage.VolumeSet{Service: "/db"}, Backup: definition.Backup{To: "/b"}, Attempted: true}
 	if _, err := r.backUpCurrent(t.Context(), due); !errors.Is(err, errAwaitsCopy) {
 		t.Errorf("got the error %v after %q, want a wait", err, r.requests)
 	}
-	r.s.FinishPass(time.Now(), protection.PassReport{Copy: r.s.Passes()[0].Copy.Instance, Error: "the disk is full"})
+	r.s.Storage().FinishPass(time.Now(), protection.PassReport{Copy: r.s.Storage().Passes()[0].Copy.Instance, Error: "the disk is full"})
 	if must(r.backUpCurrent(t.Context(), due)); !slices.Contains(r.requests, "shop backup") {
 		t.Errorf("got the requests %q, want a backup on the instance's node", r.requests)
 	}
@@ -206,9 +207,9 @@ func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
 		}
 		return dial(ctx, peer)
 	}
-	m := protection.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{Agent: "shop"}}
+	m := storage.Move{Service: "/db", Archive: "/b", Secondary: &storage.Copy{Agent: "shop"}}
 	reader, err := moveAttempt{Worker: r.Worker}.chooseReader(t.Context(), m)
-	if !errors.Is(err, down) || outcomeOf(err) != protection.Interrupted {
+	if !errors.Is(err, down) || outcomeOf(err) != storage.Interrupted {
 		t.Errorf("got the reader %+v and the error %v, want a retry", reader, err)
 	}
 }
@@ -216,7 +217,7 @@ func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
 func TestPassThatOverrunsIsFollowedByAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStandbyRig()
-		pass, do := r.s.Passes()[0], r.live.Do
+		pass, do := r.s.Storage().Passes()[0], r.live.Do
 		var calls []time.Time // a pass calls the scheduler when it begins and when it has finished
 		r.live.Do = func(ctx context.Context, f func(*services.Scheduler, time.Time) error) error {
 			if len(calls) == 1 {
@@ -250,7 +251,7 @@ func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
 			synctest.Wait()
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if got, st := fmt.Sprint(r.requests), r.s.Standbys()[0]; got != want || st.Obstacle != "" ||
+			if got, st := fmt.Sprint(r.requests), r.s.Storage().Standbys()[0]; got != want || st.Obstacle != "" ||
 				st.SpacedInterval != time.Hour {
 				t.Errorf("got the requests %s and the status %+v, want %s, an hour and no obstacle", got, st, want)
 			}
@@ -262,7 +263,7 @@ func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
 		expect("[shop publish office follow]")
 		r.mu.Lock()
 		r.nextPass = time.Now().Add(time.Hour)
-		volumes := must(r.s.VolumesAt("/db", nil))
+		volumes := must(r.s.Storage().VolumesAt("/db", nil))
 		r.mu.Unlock()
 		must(r.Backup(t.Context(), volumes, Target{}, nil, nil))
 		expect("[shop publish office follow office backup]")
@@ -273,19 +274,19 @@ func TestMoveWaitsForTheRunningPassOfItsStandbyCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStandbyRig()
 		r.passTime = 10 * time.Second
-		pass, entries := r.s.Passes()[0], maps.Clone(r.entries)
+		pass, entries := r.s.Storage().Passes()[0], maps.Clone(r.entries)
 		if err := r.update(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(pass.Interval + time.Second)
-		var c protection.Standby
+		var c struct {
+			Copy   *storedCopy
+			Source string
+		}
 		if err := json.Unmarshal(entries["standby/"+pass.Copy.Instance], &c); err != nil {
 			t.Fatal(err)
 		}
-		entries["move/m"] = must(json.Marshal(protection.Move{
-			ID: "m", Service: "/db", Kind: protection.Relocation, Phase: protection.Copying, Source: c.Source,
-			Secondary: c.Copy, From: c.Copy,
-		}))
+		entries["move/m"] = must(json.Marshal(copyingMove(c.Source, c.Copy, c.Copy)))
 		r.mu.Lock()
 		r.s = must(services.New([32]byte{}, entries, r.policy))
 		r.s.Tick(time.Now())
@@ -296,8 +297,8 @@ func TestMoveWaitsForTheRunningPassOfItsStandbyCopy(t *testing.T) {
 			}
 		}
 		<-r.job("m").done
-		if got := fmt.Sprint(r.requests); got != "[shop publish office follow]" || r.s.Readiness()[0].Repaired.IsZero() {
-			t.Errorf("got the requests %s and %+v, want one pass and its report", got, r.s.Readiness())
+		if got := fmt.Sprint(r.requests); got != "[shop publish office follow]" || r.s.Storage().Readiness()[0].Repaired.IsZero() {
+			t.Errorf("got the requests %s and %+v, want one pass and its report", got, r.s.Storage().Readiness())
 		}
 	})
 }

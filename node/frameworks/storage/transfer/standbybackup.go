@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -52,7 +51,7 @@ func (w *Worker) hasStore(ctx context.Context, on placement.Reservation, service
 		return true, nil
 	}
 	_, err := w.listOn(ctx, Node{on.Agent, on.Host}, service, store)
-	if err != nil && outcomeOf(err) == protection.FailedPermanently { // the node lacks the directory
+	if err != nil && outcomeOf(err) == storage.FailedPermanently { // the node lacks the directory
 		return false, nil
 	}
 	return err == nil, err
@@ -77,7 +76,7 @@ func (w *Worker) lastCopies(ctx context.Context, plans []plannedBackup) (copies 
 }
 
 // checkCopyPool keeps a store's credentials away from a node that may no longer hold a service's standby copies.
-func (w *Worker) checkCopyPool(ctx context.Context, standby services.VolumeSet) error {
+func (w *Worker) checkCopyPool(ctx context.Context, standby storage.VolumeSet) error {
 	return w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
 		a := c.App(standby.Service)
 		if a == nil || a.Standby == nil || c.PoolMismatch(placement.StandbyCopy(a), standby.Agent) != "" {
@@ -89,7 +88,7 @@ func (w *Worker) checkCopyPool(ctx context.Context, standby services.VolumeSet) 
 
 // chooseReader returns the node that reads the backup for a restore. That is the target, unless a node with a standby
 // copy has a newer backup in its own directory.
-func (v moveAttempt) chooseReader(ctx context.Context, m protection.Move) (Node, error) {
+func (v moveAttempt) chooseReader(ctx context.Context, m storage.Move) (Node, error) {
 	target := Node{m.Secondary.Agent, m.Secondary.Host}
 	if !path.IsAbs(m.Archive) {
 		return target, nil
@@ -114,7 +113,7 @@ func (v moveAttempt) chooseReader(ctx context.Context, m protection.Move) (Node,
 	reader, newest := target, time.Time{}
 	for _, n := range nodes {
 		all, err := v.listOn(ctx, n, m.Service, store)
-		if err != nil && name == "" && outcomeOf(err) != protection.FailedPermanently {
+		if err != nil && name == "" && outcomeOf(err) != storage.FailedPermanently {
 			return target, err // the node may have the latest backup
 		}
 		for _, b := range all {

@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -122,7 +123,7 @@ func (w *Worker) run(ctx context.Context) {
 	}
 }
 
-func statsOf(moves []protection.Move, failingBackups int) Stats {
+func statsOf(moves []storage.Move, failingBackups int) Stats {
 	s := Stats{BackupsFailing: failingBackups}
 	for _, m := range moves {
 		if m.Active() {

@@ -1,2 +1,0 @@
-// Package instance defines the stored record of a service's replica, and the phases of its task and its volumes.
-package instance
