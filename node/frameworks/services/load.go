@@ -121,7 +121,7 @@ func (s *Scheduler) loadInstance(key string, value []byte) (isShared bool, _ err
 		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.IsResident() {
 			sv.quarantine(fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 		}
-		return false, err
+		return true, err
 	}
 	if i.Resident() {
 		return true, nil

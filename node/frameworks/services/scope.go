@@ -35,7 +35,7 @@ func (u updater) currentBasis() scopeBasis {
 	return scopeBasis{u.App, u.Active, u.neverHealthy, u.policy.HasQuota(u.id)}
 }
 
-// touch records that an instance or layer has entered or left a instance.Location, or has changed there.
+// touch records that an instance or layer has entered or left a location, or has changed there.
 func (sv *Service) touch(at instance.Location) {
 	sv.usage.invalidate(at.Index)
 	sv.scope.add(at.Agent)

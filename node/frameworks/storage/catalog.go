@@ -135,7 +135,7 @@ func (cat *Catalog) Reconcile() {
 	}
 }
 
-// Problems returns the group volumes that an internal error has stopped, in no particular order.
+// Problems returns the group volumes that an unreadable entry or an internal error has stopped, in no particular order.
 func (cat *Catalog) Problems() (out []driver.Problem) {
 	for id, vol := range cat.volumeIndex.tracked {
 		if vol.group.problem != "" {

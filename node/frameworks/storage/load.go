@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/recovery"
 )
 
@@ -16,7 +18,8 @@ import (
 var ErrNoService = errors.New("its service does not exist")
 
 // Load restores the catalog, after the stored services have been registered and SetRecovery has been called. shared has
-// the keys of the stored instances that have volumes or are vacant. Load adds the former to their services.
+// the keys of the stored instances that have volumes, are vacant or are unreadable. Load adds the first kind to their
+// services.
 //
 // It returns the errors of the unreadable entries by key. They stay in the store, and the others are loaded normally.
 func (cat *Catalog) Load(entries map[string][]byte, shared []string) map[string]error {
@@ -68,9 +71,13 @@ func (cat *core) definedVolume(id string) (*Volume, error) {
 	return vol, nil
 }
 
-func (cat *Catalog) loadInstance(_ string, value []byte) error {
+func (cat *Catalog) loadInstance(key string, value []byte) error {
 	r, err := decodeCopy(value)
 	if err != nil {
+		// The entry may be the live copy, so no pass or move may take another one for it.
+		if vol := cat.volumeIndex.tracked[placement.ServiceOf(path.Base(key))]; vol != nil {
+			vol.group.problem = fmt.Sprintf("failed to read the stored copy %s: %v", key, err)
+		}
 		return err
 	}
 	c := r.toCopy()

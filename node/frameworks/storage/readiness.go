@@ -26,7 +26,7 @@ type Readiness struct {
 
 	Verified time.Time     // when the content was last checked
 	Frozen   time.Duration // for how long the last pass froze the instance
-	Repaired time.Time     // see protection.Standby
+	Repaired time.Time     // see passRecord
 	Host     string        // of the copy
 }
 
