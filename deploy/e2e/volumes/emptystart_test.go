@@ -78,7 +78,7 @@ func TestReinstalledNodeDoesNotStartOnEmptyGroupVolume_Long(t *testing.T) {
 	e2e.ExpectStart(t, l.shared, "db", 1, true)
 	l.loseMachine(shop)
 	l.replaceMachine(shop)
-	l.awaitOutput("the volume files ", "service", "show", "db")
+	l.awaitOutput("the volume /files ", "service", "show", "db")
 	l.run("volume", "accept", shop.Name, filepath.Join(shop.Dir, "group-volumes", "_", "files"))
 	e2e.ExpectStart(t, l.shared, "db", 2, false)
 }
