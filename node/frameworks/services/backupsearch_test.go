@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
-	"muster/offers/extension/generation"
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
 )
@@ -76,20 +75,6 @@ func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
 	w.steps("lead", "stop /db force", "is db#2 KILLED", "lead")
 	w.createBackedUp("replicated", "")
 	w.wantStart("a", true)
-}
-
-func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
-	w := newReplacingWorld(t)
-	w.steps("nodes a b", `run :: {"id":"/db","cmd":"serve",
-		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
-		"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING", "lead")
-	for host, want := range map[string]string{"a": "files", "b": ""} {
-		labels := map[string]string{}
-		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), host)
-		if got := labels[generation.GroupLabel]; got != want {
-			t.Errorf("on %s: got %q, want %q", host, got, want)
-		}
-	}
 }
 
 // A service that is newer than the recovered state may still run on a node that has not reported yet.

@@ -146,7 +146,6 @@ func (s *Scheduler) redefine(sv *Service, a *definition.App, images imageChoice)
 	s.changed[sv.id] = true
 	if sv.App != a {
 		sv.markAbandoned(a)
-		sv.recordStoppedGroupVolumes(a)
 		s.emitHealthChecks(sv.App, a)
 		s.namespace.define(sv, a)
 		sv.storeVersion(images)

@@ -92,23 +92,15 @@ func TestRemovedNodeDoesNotBlockAGlobalUpdate(t *testing.T) {
 	w.wantReported(0, 0)
 }
 
-func (w moveWorld) wantGroupVolumeExpected(host string, want bool) {
-	w.t.Helper()
-	labels := map[string]string{}
-	if w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), host); (len(labels) > 0) != want {
-		w.t.Fatalf("%s: got the labels %v, want any: %v", host, labels, want)
-	}
-}
-
 func TestLostGroupVolumeIsAwaitedAfterItsServiceIsRecreated(t *testing.T) {
 	withLossPolicy(t, true, withGroupVolume, func(t *testing.T, w moveWorld) {
 		definition := *w.s.App("/db")
 		w.steps("wait 5s")
 		filesWorld{w}.arrange()
-		w.wantGroupVolumeExpected("c", false)
-		w.steps("nodes a=unreachable", "wait 5s")
-		w.wantGroupVolumeExpected("a", true)
-		w.wantGroupVolumeExpected("c", !definition.IsGlobal())
+		w.steps("nodes a=unreachable c", "wait 5s")
+		if !definition.IsGlobal() {
+			w.wantStart("c", false)
+		}
 		w.replaceNode().wantStart("b:a", false)
 
 		w.apply(Change{"/db": nil}, true, nil)
@@ -124,7 +116,7 @@ func TestCopyThatADeletedServiceHasLostIsAwaitedUntilATaskRunsOnIt(t *testing.T)
 	w, key := moveWorld{newWorld(t)}, groupVolumeCopy{"/", "files", "a"}.key()
 	w.entries[key] = []byte(`{"group":"/","volume":"files","host":"a"}`)
 	w.steps("lead", "nodes a", `run :: {"id":"/db","cmd":"serve",`+withGroupVolume+`}`)
-	w.wantGroupVolumeExpected("a", true)
+	w.wantExpected("/db", "a", "files")
 	w.wantStart("a", true)
 	w.steps("is db#1 RUNNING")
 	if w.entries[key] != nil {

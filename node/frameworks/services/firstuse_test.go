@@ -225,6 +225,7 @@ func newSplitWorld(t *testing.T) groupWorld {
 func TestUpgradeAdoptsTheVolumeOfAStoppedService(t *testing.T) {
 	w := newGroupWorld(t)
 	w.steps("wait 1m", "scale /shop/web 0", "is shop_web#1 KILLED")
+	w.storeFormerHosts("/shop/web", "files", "a")
 	w.forgetVolumes()
 	w.steps("scale /shop/web 1")
 	w.expectLaunches("b c a", "a")

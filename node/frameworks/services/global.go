@@ -131,8 +131,6 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 			stays = !i.Dormant && u.runsReplicas(i.Agent)
 			u.recheck = u.now.Add(agents.PollInterval)
 		}
-		mayBeReplaced := !stays || m.State == agents.Unreachable && u.protectsVolumes()
-		u.recordReplacedGroupVolumes(i, mayBeReplaced && (!known || m.State != agents.Active))
 		if !known && i.Dormant && i.Resident() && !i.AgentMissing && !u.isLost(i) && u.protectsVolumes() {
 			u.track(i, i.TaskIDs()) // finds out whether a drained node has been removed
 		}

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -10,14 +11,16 @@ import (
 	"muster/offers/mesos"
 )
 
-// A node verifies its own group volumes, but a reinstalled machine has no records. The scheduler therefore stores the
-// host names on which a service has used each volume, and names those volumes in later launches.
+// A node verifies its own group volumes, but a reinstalled machine has no records. The catalog closes that gap: it starts
+// no task on a copy that its node has not confirmed. This file covers the data of which the catalog has no record:
+//
+//   - a mounted directory of volumes, such as ".";
+//   - a volume that 0.7.0 has used, until the catalog reports that its data has left the host.
+//
+// A service stores the host names on which it has written to those, and names them in later launches.
 
-// maxGroupVolumeHosts limits the size of a service's record.
-const maxGroupVolumeHosts = 64
-
-// maxReplaceableHosts is the limit for a global service, which evicts the oldest host.
-const maxReplaceableHosts = 1024
+// maxGroupVolumeHosts limits the size of a service's record. The oldest host is evicted.
+const maxGroupVolumeHosts = 1024
 
 // writableGroupVolumes returns the group volumes that a service expects to find again.
 func writableGroupVolumes(a *definition.App) (names []string) {
@@ -32,48 +35,48 @@ func writableGroupVolumes(a *definition.App) (names []string) {
 	return names
 }
 
-// recordGroupVolumes stores the group volumes of a task that is running.
+// recordGroupVolumes updates the records for a task that is running.
 func (u updater) recordGroupVolumes(i *Instance, status *mesos.TaskStatus) {
-	if status.GetState() != mesos.TaskState_TASK_RUNNING {
+	if status.GetState() != mesos.TaskState_TASK_RUNNING || u.App == nil {
 		return
 	}
 	for _, a := range []*definition.App{u.Active, u.App} {
-		for _, name := range writableGroupVolumes(a) {
-			if a.VersionInfo.LastConfigChange == i.Config && u.App != nil {
-				u.stopAwaitingCopy(u.groupVolumeOn(i.Host, name))
-			}
-			hosts := u.groupVolumeHosts[name]
-			if a.IsGlobal() || a.VersionInfo.LastConfigChange != i.Config || slices.Contains(hosts, i.Host) ||
-				len(hosts) >= maxGroupVolumeHosts {
+		if a == nil || a.VersionInfo.LastConfigChange != i.Config {
+			continue
+		}
+		for _, dir := range writableGroupVolumes(a) {
+			used := u.groupVolumeOn(i.Host, dir)
+			u.stopAwaitingCopy(used)
+
+			hosts := u.groupVolumeHosts[dir]
+			isTracked := definition.GroupMount{Name: used.Volume}.Whole()
+			if isTracked || slices.Contains(hosts, i.Host) {
 				continue
 			}
-			setKey(&u.groupVolumeHosts, name, append(hosts, i.Host))
+			kept := hosts[max(0, len(hosts)+1-maxGroupVolumeHosts):]
+			setKey(&u.groupVolumeHosts, dir, append(kept, i.Host))
 			u.store()
 		}
 	}
 }
 
-// recordReplacedGroupVolumes stores the group volumes of a global instance whose machine an admin replaces. It also
-// does so for a node that is out of service, because the instance may be deleted before the admin decides.
-func (sv *Service) recordReplacedGroupVolumes(i *Instance, outOfService bool) {
-	for _, name := range writableGroupVolumes(sv.definitionOf(i)) {
-		hosts := sv.groupVolumeHosts[name]
-		if _, declared := sv.replacementOf(i); !declared && !outOfService || slices.Contains(hosts, i.Host) {
-			continue
+// replaceGroupVolumeHost records that a volume's data has left a host. to is "" if the data is gone. It covers all services
+// of the group, because a service that no longer mounts the volume still makes the others expect it.
+func (s *state) replaceGroupVolumeHost(from groupVolumeCopy, to string) {
+	s.stopAwaitingCopy(from)
+	for _, id := range slices.Sorted(maps.Keys(s.services)) {
+		sv := s.services[id]
+		for dir, hosts := range sv.groupVolumeHosts {
+			if sv.groupVolumeOn(from.Host, dir) != from || !slices.Contains(hosts, from.Host) {
+				continue
+			}
+			hosts = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return host == from.Host || host == to })
+			if to != "" {
+				hosts = append(hosts, to)
+			}
+			sv.groupVolumeHosts[dir] = hosts
+			sv.store()
 		}
-		setKey(&sv.groupVolumeHosts, name, append(hosts[max(0, len(hosts)+1-maxReplaceableHosts):], i.Host))
-		sv.store()
-	}
-}
-
-// recordStoppedGroupVolumes stores the group volumes of a global service that next stops, because a machine may be
-// replaced before the service starts again. next may be nil.
-func (sv *Service) recordStoppedGroupVolumes(next *definition.App) {
-	if sv.Active == nil || !sv.Active.IsGlobal() || next == nil || next.IsGlobal() || next.Instances > 0 {
-		return
-	}
-	for _, i := range sv.sortedInstances() {
-		sv.recordReplacedGroupVolumes(i, true)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
-	"muster/offers/extension/generation"
 )
 
 // newBackedUpWorld has /db running on the node a, as the task db#1, with one scheduled backup.
@@ -247,26 +246,6 @@ func TestLostInstanceIsRestoredWhileCanariesAwaitPromotion(t *testing.T) {
 	}
 }
 
-func TestGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) {
-	for declared, want := range map[string]string{"early": "files", "after expiry": "files", "never": ""} {
-		w := newReplacingWorld(t)
-		w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"global",
-			"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
-			"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
-		if declared == "early" {
-			w.declareReplacement("")
-		}
-		if w.replaceNode().steps("lead"); declared == "after expiry" {
-			w.declareReplacement("agent-b")
-		}
-		labels := map[string]string{}
-		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), "a")
-		if got := labels[generation.GroupLabel]; got != want {
-			t.Errorf("declared: %v: got %q, want %q", declared, got, want)
-		}
-	}
-}
-
 func TestGlobalInstanceKeepsItsVolumeWhileItsNodeDoesNotMatch(t *testing.T) {
 	w := newBackedUpWorld(t, "global", "restore")
 	before := w.s.Storage().Volumes(nil)[0].Instance
@@ -301,53 +280,6 @@ func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
 			w.steps("wait 20m")
 		}
 	})
-}
-
-func TestNewServiceExpectsTheGroupVolumeOfAnotherService(t *testing.T) {
-	run := func(id, volume string) string {
-		return `run :: {"id":"` + id + `","cmd":"serve","mode":"global",
-			"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"` + volume + `"}]}}`
-	}
-	for _, c := range []struct{ used, id, volume, want string }{
-		{"files", "/new", "files", "files"},
-		{"files/a", "/new", "files/b", "files/b"},
-		{"files", "/new", "other", ""},
-		{"files", "/other/new", "files", ""},
-		{"compose/files", "/new", "compose/other", ""},
-	} {
-		w := moveWorld{newWorld(t)}
-		w.steps("nodes a", run("/db", c.used), "offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
-		w.declareReplacement("agent-b")
-		w.replaceNode().steps(run(c.id, c.volume))
-		labels := map[string]string{}
-		w.s.services[c.id].addGroupVolumeLabel(labels, w.s.App(c.id), "a")
-		if got := labels[generation.GroupLabel]; got != c.want {
-			t.Errorf("%+v: got %q", c, got)
-		}
-	}
-}
-
-func TestStoppedGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) {
-	const fields = `"cmd":"serve","mode":"global",
-		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`
-	for declared, want := range map[bool]string{true: "files", false: ""} {
-		w := newReplacingWorld(t)
-		w.steps("nodes a", `run :: {"id":"/db",`+fields, "offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
-		global := w.s.App("/db")
-		w.apply(Change{"/db": global.Stopped()}, true, nil)
-		w.steps("wait 1s", "is db#1 KILLED", "lead")
-		if declared {
-			w.declareReplacement("agent-b")
-		}
-		w.steps(`run :: {"id":"/new",` + fields)
-		for _, id := range []string{"/db", "/new"} {
-			labels := map[string]string{}
-			w.s.services[id].addGroupVolumeLabel(labels, global, "a")
-			if got := labels[generation.GroupLabel]; got != want {
-				t.Errorf("%s, declared=%v: got %q, want %q", id, declared, got, want)
-			}
-		}
-	}
 }
 
 func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {

@@ -30,6 +30,10 @@ func (h catalogHost) MissingImage(id string, n *placement.Node) (obstacle, remed
 
 func (h catalogHost) CountOrphans(machines []placement.Machine) { h.quotas.countOrphans(machines) }
 
+func (h catalogHost) ReplaceHost(group, volume, from, to string) {
+	h.replaceGroupVolumeHost(groupVolumeCopy{Group: group, Volume: volume, Host: from}, to)
+}
+
 // volumeOwner implements storage.Service.
 type volumeOwner struct {
 	*Service
@@ -186,21 +190,6 @@ func (o volumeOwner) HostsOf(volume string) (all []string) {
 		}
 	}
 	return all
-}
-
-func (o volumeOwner) ReplaceHost(volume, from, to string) {
-	o.stopAwaitingCopy(o.groupVolumeOn(from, volume))
-	for dir, hosts := range o.groupVolumeHosts {
-		if o.groupVolumeOn(from, dir).Volume != volume || !slices.Contains(hosts, from) {
-			continue
-		}
-		hosts = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return host == from || host == to })
-		if to != "" {
-			hosts = append(hosts, to)
-		}
-		o.groupVolumeHosts[dir] = hosts
-		o.store()
-	}
 }
 
 func (o volumeOwner) MarkChanged() { o.changed[o.id] = true }

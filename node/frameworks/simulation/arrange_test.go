@@ -116,10 +116,14 @@ func (c *volumeCall) shelveCopy() (*volume, error) {
 	disk.shelved[id] = v
 	if disk.installed[key] == v {
 		disk.installed[key] = nil
+		disk.left[key] = id
 	}
 	if c.Arrangement.Action == wire.Discard {
 		c.w.checkGroupErasure(key, c.node.name, v)
 		delete(disk.shelved, id)
+		if disk.installed[key] == nil && disk.left[key] == id { // the name is free for a new volume
+			delete(disk.installed, key)
+		}
 	}
 	return v, nil
 }

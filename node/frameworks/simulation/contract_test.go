@@ -24,10 +24,11 @@ var (
 	contractVolumes = []wire.Volume{dataVolume, logVolume}
 )
 
-// Two copies of one group volume.
+// Copies of one group volume.
 var (
 	firstCopy  = wire.Volume{ID: "_shop/files#00000001", Path: "files"}
 	secondCopy = wire.Volume{ID: "_shop/files#00000002", Path: "files"}
+	thirdCopy  = wire.Volume{ID: "_shop/files#00000003", Path: "files"}
 )
 
 // TestSimulatedNodeRespondsLikeTheRealServer runs each case on both, with the same expectations.
@@ -429,4 +430,10 @@ func (c *contract) testGroupVolumeMove() {
 	c.expectCopies(c.source, "1 at 2")
 	c.expectCopies(c.target, "2 at 3 installed")
 	c.equal("data", c.target.disk(secondCopy).read(), 1)
+
+	// The source creates the volume empty only after its copy has been deleted.
+	c.arrange(transient, c.source, thirdCopy, wire.Adopt, 1)
+	c.arrange(succeeds, c.source, firstCopy, wire.Discard, 2)
+	c.arrange(succeeds, c.source, thirdCopy, wire.Adopt, 1)
+	c.expectCopies(c.source, "3 at 1 installed")
 }

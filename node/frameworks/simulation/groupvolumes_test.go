@@ -21,6 +21,7 @@ import (
 type groupDisk struct {
 	installed map[string]*volume // by key; nil if the volume has left
 	shelved   map[string]*volume // by ID
+	left      map[string]string  // by key; the ID of the copy that was installed last, if the volume has left
 }
 
 // groupLine follows the data of one group volume.
@@ -35,7 +36,9 @@ type groupLine struct {
 	splitTerm  uint64
 }
 
-func newGroupDisk() groupDisk { return groupDisk{map[string]*volume{}, map[string]*volume{}} }
+func newGroupDisk() groupDisk {
+	return groupDisk{installed: map[string]*volume{}, shelved: map[string]*volume{}, left: map[string]string{}}
+}
 
 func keyOf(copyID string) string { return copyID[:strings.LastIndex(copyID, "#")] }
 

@@ -4,8 +4,6 @@ import (
 	"flag"
 	"slices"
 	"strings"
-
-	"muster/node/frameworks/storage"
 )
 
 // This file keeps random histories away from defects of the scheduler that are known and not fixed. DESIGN.md lists
@@ -15,35 +13,6 @@ var knownDefects = flag.Bool("known-defects", false, "also generate and check wh
 
 // checksKnownDefects reports whether the checks that a known defect would break apply.
 func (w *world) checksKnownDefects() bool { return w.scenario.has("known-defects") }
-
-// avoidsWipe reports whether the users of a lost group volume might not start after its wipe.
-func (w *world) avoidsWipe(v storage.VolumeSet) bool {
-	perNode := w.hasDataPerNode()
-	hasLeft := func(n *node) bool {
-		_, recorded := n.groups.installed[keyOf(v.Volumes[0].ID)]
-		return recorded && (n.name == v.Host || !perNode)
-	}
-	isResident := func(user string) bool {
-		a := w.scheduler().App(user)
-		return a != nil && a.IsResident()
-	}
-	mayFail := slices.ContainsFunc(w.nodes, hasLeft) || (perNode && slices.ContainsFunc(v.Users, isResident))
-	return mayFail && !w.checksKnownDefects()
-}
-
-// mayExpectUncreatedVolume reports whether a global service has yet to write to its group volume on some node.
-func (w *world) mayExpectUncreatedVolume(service string) bool {
-	processes := w.processesOf(service)
-	if w.checksKnownDefects() || !w.hasDataPerNode() || len(processes) == 0 {
-		return false
-	}
-	for _, key := range processes[0].groupMounts() {
-		if slices.ContainsFunc(w.nodes, func(n *node) bool { return w.groupLine(key, n.name).head == 0 }) {
-			return true
-		}
-	}
-	return false
-}
 
 // avoidKnownDefects removes steps from a history with the volumes of a scope.
 func (s scope) avoidKnownDefects(sc scenario) scenario {

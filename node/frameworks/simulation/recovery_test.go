@@ -149,7 +149,7 @@ func (w *world) finishData() {
 		w.reuniteProject()
 		w.reuniteWriters()
 		for _, id := range w.serviceIDs {
-			if w.awaitsFile(id) || w.mayExpectUncreatedVolume(id) {
+			if w.awaitsFile(id) {
 				continue
 			}
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
 )
@@ -243,6 +244,9 @@ func (w *world) kill(now time.Time, instance string, scale, wipe bool) error {
 	}
 	if wipe {
 		w.instanceWiped(instance)
+	}
+	if wipe && storage.IsGroupVolume(placement.ServiceOf(instance)) {
+		return w.scheduler().Storage().WipeVolumes(now, instance, nil)
 	}
 	_, _, err := w.scheduler().Kill(now, []string{instance}, scale, wipe, true)
 	return err

@@ -226,7 +226,7 @@ func (w *world) isLostGroupVolume(v storage.VolumeSet) bool {
 
 // wipesWhenLost reports whether the simulated user gives up a lost group volume, so that its users start empty.
 func (w *world) wipesWhenLost(v storage.VolumeSet) bool {
-	return v.State == storage.Lost && len(w.completeCopiesOf(v)) == 0 && !w.avoidsWipe(v)
+	return v.State == storage.Lost && len(w.completeCopiesOf(v)) == 0
 }
 
 // awaitsFile reports whether a service needs a group volume whose data is lost, and that has no copy to replace it with.

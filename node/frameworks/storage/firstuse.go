@@ -68,8 +68,16 @@ func (vol *Volume) isUnplaced() bool {
 // PlaceGroupVolumes gives a node to those of a service's volumes that need one. If a search has to come first, it
 // returns why the service must wait.
 func (vol *Volume) PlaceGroupVolumes(agent string) (why string) {
+	if vol.active().IsGlobal() { // its readers need no copy, and adoptLiveCopies gives one to its writers
+		for _, v := range vol.trackedVolumes() {
+			if v.group.PerNode && len(v.live.OnAgent[agent]) == 0 {
+				vol.markChanged(v.id)
+			}
+		}
+		return ""
+	}
 	name := vol.homesOf(vol.id).Unplaced(vol.GroupMounts())
-	if name == "" || vol.active().IsGlobal() { // only its readers are global, and they need no copy
+	if name == "" {
 		return ""
 	}
 	unplaced := slices.DeleteFunc(vol.trackedVolumes(), func(v *Volume) bool { return !v.isUnplaced() })
@@ -164,20 +172,18 @@ func (vol *Volume) foundAgents() []string {
 	})
 }
 
-// createFirstCopy puts an empty volume on the proposed node, unless only another one suits all of its users.
+// createFirstCopy puts an empty volume on the proposed node, unless another one suits it better.
 func (vol *Volume) createFirstCopy(proposed string) {
 	chosen, known := vol.agents.ByID[proposed]
 	if !known {
 		return
 	}
-	if suits := vol.nodeMatcher(); !suits(chosen) {
-		all := vol.agents.List()
-		at := slices.IndexFunc(all, func(m agents.Member) bool {
-			return m.State == agents.Active && vol.agents.Responds(m.Agent) && suits(m)
-		})
-		if at >= 0 {
-			chosen = all[at]
-		}
+	suits := vol.nodeMatcher()
+	isBest := func(m agents.Member) bool { return suits(m) && !vol.hasLeft(m.Agent) }
+	if best, found := vol.firstMatch(chosen, isBest); found {
+		chosen = best
+	} else if suitable, found := vol.firstMatch(chosen, suits); found {
+		chosen = suitable
 	}
 	vol.adoptCopyOn(0, chosen.Node, firstCopy)
 
@@ -192,6 +198,27 @@ func (vol *Volume) createFirstCopy(proposed string) {
 			}
 		}
 	}
+}
+
+// firstMatch returns preferred if it matches, and otherwise the first available node that does.
+func (vol *Volume) firstMatch(preferred agents.Member, matches func(agents.Member) bool) (agents.Member, bool) {
+	if matches(preferred) {
+		return preferred, true
+	}
+	for _, m := range vol.agents.List() {
+		if m.State == agents.Active && vol.agents.Responds(m.Agent) && matches(m) {
+			return m, true
+		}
+	}
+	return agents.Member{}, false
+}
+
+// hasLeft reports whether an agent retains a copy that tasks have used. Its node still expects that data, and does not
+// create the volume empty until a user has deleted the copy.
+func (vol *Volume) hasLeft(agent string) bool {
+	return slices.ContainsFunc(vol.unusedCopies(), func(v VolumeSet) bool {
+		return v.State == Retained && v.record.generation > 0 && vol.currentAgent(v.record) == agent
+	})
 }
 
 // nodeMatcher returns a function that reports whether a node suits a new volume. The users of the volume, and those of

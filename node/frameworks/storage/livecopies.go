@@ -100,7 +100,9 @@ func (vol *Volume) agentsOfWriters(past bool) []string {
 		}
 		if u.service != nil {
 			for _, i := range u.service.owner.AllInstances() {
-				started := i.Running() || (past && !vol.group.loaded) // a leader of 0.7.0 may just have launched it
+				// A global service gets its copy with the launch, because its node may fail before it reports the task.
+				// A leader of 0.7.0 may just have launched any other.
+				started := i.Running() || u.app.IsGlobal() || (past && !vol.group.loaded)
 				if started && !i.Dormant && i.Config == u.app.VersionInfo.LastConfigChange {
 					agents = append(agents, i.Agent)
 				}

@@ -24,6 +24,10 @@ type Scheduler interface {
 
 	// CountOrphans enters the orphaned volumes in the quota ledger.
 	CountOrphans(machines []placement.Machine)
+
+	// ReplaceHost corrects the VolumeHosts of a group's services when a volume's data has left a host. to is "" if the data
+	// is gone.
+	ReplaceHost(group, volume, from, to string)
 }
 
 // Service is a service as the catalog sees it: the owner of a Volume, and possibly a user of group volumes. The catalog
@@ -106,11 +110,10 @@ type Placement interface {
 	ChargeQuota(index int) error
 }
 
-// VolumeHosts is a service's record of the host names on which it has written to its group volumes.
+// VolumeHosts is the record that 0.7.0 has kept of the host names on which a service has written to its group volumes.
+// It is evidence for the first copies of a volume that was not tracked then.
 type VolumeHosts interface {
 	HostsOf(volume string) []string
-	// ReplaceHost records that the data has left a host. to is "" if the data is gone.
-	ReplaceHost(volume, from, to string)
 }
 
 // Wakeups tells a service that the catalog has changed.

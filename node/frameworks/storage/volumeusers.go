@@ -257,14 +257,12 @@ func (vol *Volume) usersAt(live *Copy) []volumeUser {
 
 // replaceVolumeHost records that the users' data has left a host. to is "" if the data is gone.
 func (vol *Volume) replaceVolumeHost(from, to string) {
-	for _, u := range vol.users() {
-		if u.service != nil && from != to {
-			u.service.owner.ReplaceHost(u.Name, from, to)
-		}
+	if from != to {
+		vol.scheduler.ReplaceHost(vol.group.Group, vol.group.Name, from, to)
 	}
 }
 
-// hosts returns the host names on which a service has written to the volume.
+// hosts returns the host names on which a service has written to the volume before it was tracked.
 func (u volumeUser) hosts() []string {
 	if u.service == nil {
 		return nil
