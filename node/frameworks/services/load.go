@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -38,8 +39,13 @@ func (s *Scheduler) load(entries map[string][]byte) {
 	}
 
 	s.storage.SetRecovery(s.recoverer.current)
-	for key, err := range s.storage.Load(entries, shared) {
+	failed := s.storage.Load(entries, shared)
+	for _, key := range slices.Sorted(maps.Keys(failed)) {
+		err := failed[key]
 		s.reportUnreadable(key, err)
+		if slices.Contains(shared, key) {
+			s.quarantineOwner(key, err)
+		}
 	}
 	for id := range s.services {
 		s.changed[id] = true
@@ -116,11 +122,6 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 func (s *Scheduler) loadInstance(key string, value []byte) (isShared bool, _ error) {
 	i := &Instance{}
 	if err := json.Unmarshal(value, i); err != nil {
-		// If the unreadable instance belongs to a service with volumes, quarantine the service. Otherwise a replacement
-		// instance could start on an empty volume.
-		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.IsResident() {
-			sv.quarantine(fmt.Errorf("failed to read the stored instance %s: %w", key, err))
-		}
 		return true, err
 	}
 	if i.Resident() {
@@ -137,5 +138,13 @@ func (s *Scheduler) loadInstance(key string, value []byte) (isShared bool, _ err
 func (s *Scheduler) reportUnreadable(key string, err error) {
 	if err != nil {
 		s.problems[key] = "failed to read the stored entry: " + err.Error()
+	}
+}
+
+// quarantineOwner stops the service of an unreadable instance if it has volumes. Otherwise a replacement could start on
+// an empty one.
+func (s *Scheduler) quarantineOwner(key string, err error) {
+	if sv := s.services[placement.ServiceOf(path.Base(key))]; sv != nil && sv.App != nil && sv.App.IsResident() {
+		sv.quarantine(fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 	}
 }

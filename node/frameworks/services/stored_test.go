@@ -34,3 +34,14 @@ func TestStoredMoveCannotClaimVolumesThatAreInUse(t *testing.T) {
 		t.Errorf("got the moves %+v, after\n%s", w.s.Storage().Moves(), got)
 	}
 }
+
+func TestUnreadableCopyQuarantinesItsService(t *testing.T) {
+	for _, field := range []string{`"generation":"3"`, `"restarts":"3"`} {
+		w := newMoveWorld(t)
+		key := instanceKey(w.s.services["/db"].volume.InstanceAt(0))
+		w.entries[key] = append([]byte("{"+field+","), w.entries[key][1:]...)
+		if got := w.steps("lead", "offer b"+moveResources); strings.Contains(got, "launch") {
+			t.Errorf("with %s, the service starts empty:\n%s", field, got)
+		}
+	}
+}

@@ -65,3 +65,6 @@ func addCopy(vol *Volume, index int, host string, p position) *Copy {
 	vol.loadCopy(c, p)
 	return c
 }
+
+func (sv *fakeService) AllInstances() []*instance.Instance   { return nil }
+func (sv *fakeService) InstancesAt(int) []*instance.Instance { return nil }

@@ -4,11 +4,12 @@
 //
 //	copy.go, volume.go   what the catalog holds
 //	table.go             how each observation changes a copy's state and trust
-//	observe.go           the one function through which the disks change the catalog
+//	observe.go           the one function that applies the nodes' reports to it
 //	switch.go            the one function that changes which copy is live
 //	mount.go             the one function that says whether a task may mount it
 //	judge.go             which copy is current after a restored snapshot
-//	moveadvance.go       a move, a restore or a recovery, step by step
+//	moverequests.go      how a move, a restore or a recovery starts
+//	moveadvance.go       each of them, step by step; movesteps.go decides, and moveswitch.go switches
 //	service.go           what the catalog asks of a scheduler
 //	records.go           the stored form
 package storage

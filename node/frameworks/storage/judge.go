@@ -60,9 +60,13 @@ func evidenceOfSighting(f *recovery.Sighting) evidence {
 	}
 }
 
-// isRelated reports whether two copies may have the same history.
-func (e evidence) isRelated(other evidence) bool {
-	return e.history == "" || other.history == "" || e.history == other.history
+// areRelated reports whether two copies have the same history. A directory without a history counts as related, because
+// its name already ties it to the volume's index.
+func (vol *Volume) areRelated(a, b evidence) bool {
+	if a.history == "" || b.history == "" {
+		return vol.isDirectory
+	}
+	return a.history == b.history
 }
 
 // ruling is the judge's decision about a disputed copy.
@@ -128,14 +132,11 @@ func (vol *Volume) judge(c *Copy) (_ ruling, index int) {
 	return askUser, e.index
 }
 
-// liveRelatives returns the other live copies whose history a copy is known to share, or may share at its own index.
+// liveRelatives returns the other live copies with the history of a copy.
 func (vol *Volume) liveRelatives(c *Copy, e evidence) []*Copy {
 	return slices.DeleteFunc(vol.liveCopies(), func(live *Copy) bool {
-		other := vol.evidenceFor(live)
-		if vol.isDirectory { // the copies of different nodes can have one origin, but a directory's index is known
-			return live == c || live.Index != e.index || !e.isRelated(other)
-		}
-		return live == c || e.history == "" || other.history != e.history
+		isElsewhere := vol.isDirectory && live.Index != e.index // the copies of different nodes can have one origin
+		return live == c || isElsewhere || !vol.areRelated(e, vol.evidenceFor(live))
 	})
 }
 
@@ -210,7 +211,7 @@ func (vol *Volume) supersedes(e evidence, holder *Copy) bool {
 		// Its task proves the index. Only the generations of an undisputed holder with a history can contradict that.
 		return isNewer || holder.trust != reported || e.history == "" || h.history == ""
 	}
-	return isNewer && e.isRelated(h)
+	return isNewer && vol.areRelated(e, h)
 }
 
 // adoptCopy makes a disputed copy the live one, without disturbing its tasks.

@@ -4,13 +4,18 @@ import (
 	"slices"
 )
 
-// observe applies the table to a copy. It is the only way in which nodes and snapshots change a copy's position. c is
-// the catalog's record, or a new one if there is none.
+// observe applies the table to a copy. c is the catalog's record, or a new one if there is none.
 //
-// The callers only name what they have seen: inventory.go for a node's registration, copylists.go for its list of
-// directories, taskreports.go for statuses and offers, and standbypasses.go and arrangements.go for the worker.
+// What a node reports about a copy comes through here, and the callers only name what they have seen: inventory.go for
+// a registration, copylists.go for a list of directories, taskreports.go and release.go for statuses and offers, and
+// standbypasses.go and arrangements.go for the worker. A decision that follows, such as giving up an unprotected copy
+// whose node is gone, calls forget, discard or switchTo.
 func (vol *Volume) observe(c *Copy, o observation) {
 	next := table[c.position][o]
+	if o == diverged && c.Complete() { // it is no copy of its source any more, and must not be deleted with it
+		c.Source = ""
+		vol.storeCopy(c)
+	}
 	if next == c.position {
 		return
 	}
@@ -24,14 +29,14 @@ func (vol *Volume) observe(c *Copy, o observation) {
 	}
 
 	switch {
+	case next == deleting && c.passRecord != nil:
+		vol.standbys.remove(vol, c)
 	case next == deleting:
 		vol.discard(c)
 	case next.state == stateUnrecorded:
 		vol.forget(c)
 	case next.state == stateUnclaimed && c.state != stateUnclaimed && !vol.isDirectory && next.trust == confirmed:
 		vol.enter(c, unrecorded) // the offers show an orphaned reservation, so it needs no record
-	case o == diverged:
-		vol.follow(c, "")
 	case next == standby && vol.liveWithID(c.Source) == nil: // its source has lost the index during the pass
 		vol.enter(c, retained)
 	default:
@@ -47,7 +52,8 @@ func (vol *Volume) isInTransfer(c *Copy) bool {
 }
 
 // enter gives a copy a position, and moves its stored entry and its place in the indexes accordingly. It takes the
-// instance of a copy that loses its index from the service.
+// instance of a copy that loses its index from the service. c replaces any other record with its ID, as when an orphan
+// is attached or a sighting is adopted.
 func (vol *Volume) enter(c *Copy, next position) {
 	known := vol.copies[c.id]
 	hadIndex := known != nil && known.hasIndex()
@@ -71,7 +77,7 @@ func (vol *Volume) enter(c *Copy, next position) {
 	vol.removeIfEmpty()
 }
 
-// leave removes a record from where its present position keeps it. c is about to replace it, and is usually the same.
+// leave removes a record from where its present position keeps it. c is about to replace it, or is the same.
 func (vol *Volume) leave(known, c *Copy, next position) {
 	switch {
 	case known.hasIndex():
@@ -116,12 +122,12 @@ func (vol *Volume) keepsPassRecord(next position) bool {
 }
 
 // join stores a copy, and adds it to the indexes for its position.
-func (vol *Volume) join(c *Copy, isIndexed bool) {
+func (vol *Volume) join(c *Copy, hadIndex bool) {
 	setKey(&vol.copies, c.id, c)
 	vol.volumes[vol.id] = vol // it was removed if it had neither users nor copies
 	switch {
 	case c.hasIndex():
-		if !isIndexed && !vol.isDirectory {
+		if !hadIndex && !vol.isDirectory {
 			c.updateUser()
 			vol.live.Put(c, c.location())
 			vol.owner.Add(c.user)

@@ -31,7 +31,7 @@ type Scheduler interface {
 }
 
 // Service is a service as the catalog sees it: the owner of a Volume, and possibly a user of group volumes. The catalog
-// calls it in the middle of a change, so its methods only read the catalog.
+// calls it in the middle of a change, so its methods make no request to the catalog.
 type Service interface {
 	Definitions
 	Instances

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 )
 
@@ -70,8 +71,17 @@ func (cat *Catalog) AdoptUndeleted(vol *Volume) {
 	for _, c := range slices.SortedFunc(maps.Values(found), func(a, b *Copy) int {
 		return cmp.Or(cmp.Compare(b.Generation(), a.Generation()), cmp.Compare(a.id, b.id))
 	}) {
-		if len(vol.owner.InstancesAt(c.Index)) == 0 && checkAttach(vol, c, true, 0) == nil {
+		if !vol.isContested(c) && len(vol.owner.InstancesAt(c.Index)) == 0 && checkAttach(vol, c, true, 0) == nil {
 			vol.switchTo(c.Index, c, firstCopy)
 		}
 	}
+}
+
+// isContested reports whether a copy is in dispute, or another one that may have its index is. After a restored
+// snapshot, the mark of an undelete may be older than a move, so only the judge or a user can choose.
+func (vol *Volume) isContested(c *Copy) bool {
+	return slices.ContainsFunc(vol.disputedCopies(), func(rival *Copy) bool {
+		index := vol.evidenceFor(rival).index
+		return rival.id == c.id || index == c.Index || index == instance.NoIndex
+	})
 }
