@@ -62,9 +62,6 @@ func (w *world) recordTransaction(p *process, after uint64) {
 // checkInstant checks the data that a process has found at its start. It has made the writes after the given serial
 // number itself.
 func (w *world) checkInstant(p *process, after uint64) {
-	if w.serviceModels[p.owner] == nil && !w.checksKnownDefects() {
-		return
-	}
 	c := w.oracle.consentOf(p.owner)
 	if c.pending {
 		c.until = after

@@ -22,15 +22,11 @@ func (s scope) avoidKnownDefects(sc scenario) scenario {
 	isRewind := slices.ContainsFunc(sc.steps, func(st step) bool { return st.op == "rewind" })
 
 	var steps []step
-	saved, restored := false, false
+	saved := false
 	for _, st := range sc.steps {
 		saved = saved || st.op == "snapshot"
-		restored = restored || st.op == "recover" || st.op == "rewind"
-		if st.op == "unmount" || (st.op == "partition" && isRewind) || (st.op == "attach-copy" && restored) {
+		if st.op == "partition" && isRewind {
 			continue
-		}
-		if s.perNode && strings.HasSuffix(st.op, "-volume") && st.args[0] == "/shop/web" {
-			st.args = []string{"/shop/db", st.args[1]}
 		}
 		if saved {
 			st.body = strings.ReplaceAll(st.body, `"onLoss":"restore",`, "")

@@ -45,9 +45,7 @@ func (w *world) changeMoves(st step) {
 			case "cancel-move":
 				w.checkRejection(s.Storage().CancelMove(b.now, m.ID))
 			case "revert-move":
-				err := s.Storage().RevertMove(b.now, m.ID, w.machines())
-				w.checkRejection(err)
-				w.recordConsent(err == nil && m.Together == "" && !w.checksKnownDefects(), nil)
+				w.checkRejection(s.Storage().RevertMove(b.now, m.ID, w.machines()))
 			case "confirm-move":
 				w.giveUpCopies(m.Service, m.Index)
 				if s.Storage().ConfirmMove(b.now, m.ID) == nil {

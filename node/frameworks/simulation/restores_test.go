@@ -11,7 +11,6 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/recovery"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/restore"
@@ -185,8 +184,8 @@ func (w *world) recordRestore(r storage.MoveRequest) {
 }
 
 func (w *world) recoverVolume(st step) {
-	w.request(func(_ *services.Scheduler, now time.Time) error {
-		return w.startFromCopy(now, storage.MoveRequest{
+	w.withWriters(func(b *batch) error {
+		return w.startFromCopy(b.now, storage.MoveRequest{
 			Kind: storage.Recovery, Service: st.args[0], Index: w.indexOf(st), OnDamage: damagePolicy(st),
 		})
 	})

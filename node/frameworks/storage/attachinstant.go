@@ -22,7 +22,7 @@ func (cat *Catalog) PlanAttachment(
 	if named.Index != instance.NoIndex || cat.App(named.Service) == nil || cat.WriterVolumeIDs(vol.id) == nil {
 		return nil, Omission{}, nil
 	}
-	if vol.isUndecided(r.Copy) { // the resolution of its conflict covers the companions
+	if vol.isUndecided(r.Copy) && vol.isInstalled(named.record) { // the choice covers the companions; see undecidedBeside
 		return nil, Omission{}, nil
 	}
 	if running := cat.RunningCopies(r); len(running) == 1 || (running != nil && !single) {
@@ -30,7 +30,7 @@ func (cat *Catalog) PlanAttachment(
 	}
 
 	r.Parts = []RestorePart{{Service: vol.id, Index: *r.Index, Copy: r.Copy}}
-	if !single && named.CopyOf == *r.Index {
+	if !single && named.CopyOf == *r.Index && !vol.isUndecided(r.Copy) {
 		copies, _ := cat.CopiesOfInstant(named)
 		for _, c := range copies[1:] {
 			r.Parts = append(r.Parts, RestorePart{Service: c.Service, Index: c.CopyOf, Copy: c.Instance})

@@ -58,11 +58,11 @@ func (cat *Catalog) forgetLostCopy(vol *Volume, live *Copy) error {
 	return nil
 }
 
-// switchToUsedCopy records that tasks have been using another copy than old, which is retained.
+// switchToUsedCopy records that tasks have been using another copy than old, which is retained. The move has no
+// Stopped, because the time at which they left old is unknown.
 func (mv *mover) switchToUsedCopy(now time.Time, vol *Volume, old, next *Copy) *Move {
 	m := mv.create(now, vol, old.Index, MoveRequest{Kind: Recovery}, *vol.agents.ByID[next.Agent].Node)
 	m.Secondary = next
-	m.Stopped = now
 	old.leftBehind = true
 	mv.finish(now, vol, m)
 	return m

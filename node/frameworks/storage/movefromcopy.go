@@ -46,7 +46,7 @@ func (cat *Catalog) chooseRecovery(vol *Volume, index int, r MoveRequest) (MoveR
 	case live == nil:
 		return r, invalid("/index", "instance %d of %s has never had a volume: see `muster volume show %[2]s`", index,
 			vol.id)
-	case !live.IsLost() && r.Unavailable != live.ID():
+	case !live.IsLost() && r.Unavailable != live.ID() && !r.withSet:
 		return r, invalid("/service", "the volume of instance %d of %s is available on %s. To leave that node with every "+
 			"write, run `muster service move %[2]s --index %[1]d --to NODE`. To go back to a copy, see `muster volume show %[2]s`",
 			index, vol.id, live.Host)
@@ -64,7 +64,7 @@ func (cat *Catalog) chooseRecovery(vol *Volume, index int, r MoveRequest) (MoveR
 		return r, cmp.Or(damage, err)
 	}
 	chosen, possible := cat.backups.newestData(vol, live, r.OnDamage)
-	needsLoss := chosen.Kind == Restore && !live.IsLost()
+	needsLoss := chosen.Kind == Restore && !live.IsLost() && !r.withSet
 	switch orphan, found := cat.backups.newerOrphan(vol, live); {
 	case found:
 		return r, invalid("/service", "the newest copy of instance %d of %s is an orphan on %s, from %s: to use it, run %s",
@@ -179,6 +179,7 @@ func readFrom(m *Move, r MoveRequest, live *Copy) {
 	m.From = r.from.record
 	m.From.Agent = r.from.Agent
 	m.FromLineage = r.from.CopyLineage
+	m.Instant = r.from.AsOf
 	m.Transfer.BackupTime = r.from.AsOf
 	m.OnDamage = r.OnDamage
 	if live != nil {

@@ -43,6 +43,8 @@ type Move struct {
 	From *Copy `json:"-"`
 	// FromLineage is set if From is a standby copy, which must still have a complete pass of this lineage.
 	FromLineage string `json:"fromLineage,omitempty"`
+	// Instant is the time of From according to the records. Once the move is ready, Transfer has that of its node.
+	Instant time.Time `json:"instant,omitzero" since:"8,optional"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
 	SourceDown bool `json:"sourceDown,omitempty"`
 	// OnDamage tells whether From is used without a check.

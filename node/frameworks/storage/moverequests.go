@@ -29,6 +29,7 @@ type MoveRequest struct {
 	Unavailable string    // the instance's ID, if its node has failed to confirm that it has the volumes
 	from        VolumeSet // the copy that the scheduler has chosen
 	sizePercent int       // see Move
+	withSet     bool      // see recoversWithSet
 
 	WithinQuota bool // the caller may not pile up retained volumes beyond the quota of the service's group
 
@@ -332,7 +333,8 @@ func (cat *Catalog) RevertMove(now time.Time, id string, machines []placement.Ma
 	}
 	all, err := cat.revertedWith(vol, m)
 	for _, m := range all {
-		err = cmp.Or(err, cat.checkRevert(cat.volumes[m.Service], m, machines))
+		vol := cat.volumes[m.Service]
+		err = cmp.Or(err, cat.checkRevert(vol, m, machines), checkRevertsWriteSet(vol, m, all))
 	}
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ func (cat *Catalog) startTogether(
 	now time.Time, r MoveRequest, requested []volumeRef, machines []placement.Machine,
 ) (Move, error) {
 	cat.agents.Refresh()
-	all := withCompanions(slices.Clone(requested)...)
+	all := r.affectedVolumes(requested)
 	for _, v := range all {
 		if err := r.authorize(v.vol.id); err != nil {
 			return Move{}, err
@@ -56,7 +56,8 @@ func (cat *Catalog) createTogether(now time.Time, plans []plannedMove) Move {
 	var first *Move
 	for _, p := range plans {
 		m := cat.mover.create(now, p.vol, p.index, p.request, p.target)
-		if first = cmp.Or(first, m); len(plans) > 1 {
+		first = cmp.Or(first, m)
+		if len(plans) > 1 {
 			m.Together = first.ID
 			cat.mover.store(m)
 		}
@@ -111,15 +112,22 @@ func (cat *Catalog) relocateAll(
 
 // forVolume returns the part of a request that applies to one volume. A companion only moves.
 func (r MoveRequest) forVolume(v volumeRef, requested bool) MoveRequest {
-	live, unavailable := v.live(), append(slices.Clip(r.AllUnavailable), r.Unavailable)
-	if r.Service, r.Index, r.Unavailable = v.vol.id, &v.index, ""; live != nil &&
-		slices.Contains(unavailable, live.ID()) {
-		r.Unavailable = live.ID()
+	failed, withSet := r.hasFailed(v), r.recoversWithSet(v)
+	applies := requested
+	if r.Kind == Recovery {
+		applies = failed || withSet
 	}
-	switch down := live != nil && (live.IsLost() || r.Unavailable != ""); {
-	case r.Kind == Recovery && down:
-	case r.Kind == Recovery, !requested:
-		return MoveRequest{Kind: Relocation, Service: r.Service, Index: r.Index, Agent: r.Agent}
+	if !applies {
+		return MoveRequest{Kind: Relocation, Service: v.vol.id, Index: &v.index, Agent: r.Agent}
+	}
+
+	unavailable := append(slices.Clip(r.AllUnavailable), r.Unavailable)
+	r.Service = v.vol.id
+	r.Index = &v.index
+	r.withSet = withSet
+	r.Unavailable = ""
+	if live := v.live(); live != nil && slices.Contains(unavailable, live.ID()) {
+		r.Unavailable = live.ID()
 	}
 	for _, p := range r.Parts {
 		if p.Service == v.vol.id && p.Index == v.index {
@@ -135,13 +143,15 @@ func (cat *Catalog) candidateAgents(r MoveRequest, all []volumeRef, machines []p
 	if r.Agent != "" || len(all) == 1 || all[0].vol.latest().IsGlobal() {
 		return []string{r.Agent}
 	}
-	own, down, weight := cmp.Or(all[0].live(), &Copy{}).Agent, cat.downMatcher(), map[string]int{}
+	own := cmp.Or(all[0].live(), &Copy{}).Agent
+	down := cat.downMatcher()
+	weight := map[string]int{}
 	for _, v := range all {
 		live := v.live()
 		if live == nil {
 			continue
 		}
-		if !down(live) && !slices.Contains(r.AllUnavailable, live.ID()) {
+		if !down(live) && !slices.Contains(r.AllUnavailable, live.ID()) && !r.recoversWithSet(v) {
 			weight[live.Agent] += len(all) + 1
 		}
 		if newest, found := v.vol.newestCopy(live); found && (r.Kind != Relocation || newest.State == Standby) {
@@ -197,7 +207,7 @@ func (cat *Catalog) planTogether(
 				continue
 			}
 		case part.Kind == Relocation && live != nil &&
-			(live.Agent == r.Agent || v.vol.latest().IsGlobal() && part.Kind != r.Kind):
+			(live.Agent == r.Agent || (v.vol.latest().IsGlobal() && part.Kind != r.Kind)):
 			continue
 		case part.Kind != r.Kind && (live == nil || down(live) || r.Agent == ""):
 			continue

@@ -117,7 +117,7 @@ func (cat *Catalog) AffectedVolumes(r MoveRequest) ([]VolumeSet, error) {
 		return []VolumeSet{current}, err
 	}
 	var all []VolumeSet
-	for _, v := range withCompanions(refs...) {
+	for _, v := range r.affectedVolumes(refs) {
 		if err == nil && v.live() != nil {
 			all = append(all, volumeSetOf(v.live()))
 		}

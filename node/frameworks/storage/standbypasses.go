@@ -43,7 +43,7 @@ func (cat *Catalog) nextPass(id string) (protection.Pass, error) {
 		return protection.Pass{}, ErrObsolete
 	}
 	live := vol.sourceOf(c)
-	if live == nil || !cat.standbys.mayCopy(vol, live) {
+	if live == nil || !cat.standbys.mayCopy(vol, live) || vol.awaitsSet(c, live) {
 		return protection.Pass{}, ErrObsolete
 	}
 	return protection.Pass{

@@ -27,7 +27,7 @@ func (cat *Catalog) IndexWriters(now time.Time) error {
 
 // WriterVolumeIDs returns the IDs of the volumes that a service or a group volume stands for, and of all that their
 // definitions connect with them. It returns nil if there are fewer than two. They need not exist yet.
-func (cat *Catalog) WriterVolumeIDs(id string) []string {
+func (cat *core) WriterVolumeIDs(id string) []string {
 	ids := []string{id}
 	for n := 0; n < len(ids); n++ {
 		for _, u := range cat.writersAt(ids[n], nil) {
@@ -38,7 +38,7 @@ func (cat *Catalog) WriterVolumeIDs(id string) []string {
 			}
 		}
 	}
-	if a := cat.App(id); a != nil && !a.IsResident() {
+	if a := cat.definitionOf(id); a != nil && !a.IsResident() {
 		ids = ids[1:]
 	}
 	if len(ids) < 2 {

@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/storage/protection"
@@ -14,15 +13,26 @@ import (
 
 // writtenWith returns the write set of an instance's volumes, sorted, or nil if it has no other member.
 func (vol *Volume) writtenWith(live *Copy) []volumeRef {
+	return vol.connectedByWriters(live, func(_ volumeUser, c *Copy) bool { return !c.isSpare() })
+}
+
+// resumedWith is like writtenWith, but includes the spare volumes on which a stopped writer would start again.
+func (vol *Volume) resumedWith(live *Copy) []volumeRef {
+	return vol.connectedByWriters(live, func(u volumeUser, c *Copy) bool {
+		return !c.isSpare() || u.wouldResumeOn(c, live.Host)
+	})
+}
+
+func (vol *Volume) connectedByWriters(live *Copy, writesTo func(volumeUser, *Copy) bool) []volumeRef {
 	if (vol.group == nil && len(vol.GroupMounts()) == 0) || vol.liveAt(live.Index) != live {
 		return nil
 	}
 	set := []volumeRef{{vol, live.Index}}
-	add := func(others ...*Volume) {
+	add := func(u volumeUser, others ...*Volume) {
 		for _, other := range others {
 			for _, o := range other.live.OnAgent[live.Agent] {
 				v := volumeRef{other, o.Index}
-				if other.latest() != nil && v.live() == o && !o.isSpare() && !slices.Contains(set, v) {
+				if other.latest() != nil && v.live() == o && writesTo(u, o) && !slices.Contains(set, v) {
 					set = append(set, v)
 				}
 			}
@@ -30,9 +40,9 @@ func (vol *Volume) writtenWith(live *Copy) []volumeRef {
 	}
 	for n := 0; n < len(set); n++ {
 		for _, u := range vol.writersAt(set[n].vol.id, set[n].live()) {
-			add(vol.trackedAmong(u.group, u.writtenMounts())...)
+			add(u, vol.trackedAmong(u.group, u.writtenMounts())...)
 			if u.service != nil && set[n].vol.group != nil {
-				add(u.service)
+				add(u, u.service)
 			}
 		}
 	}
@@ -46,7 +56,16 @@ func (vol *Volume) writtenWith(live *Copy) []volumeRef {
 // protectedWith returns the members of a write set that have data, and standby copies or backups. It returns nil if
 // there are fewer than two.
 func (vol *Volume) protectedWith(live *Copy) []volumeRef {
-	set := slices.DeleteFunc(vol.writtenWith(live), func(v volumeRef) bool {
+	return vol.protectedAmong(vol.writtenWith(live), live)
+}
+
+// passedWith is protectedWith for passes, which keep the copies of a stopped writer at one instant too.
+func (vol *Volume) passedWith(live *Copy) []volumeRef {
+	return vol.protectedAmong(vol.resumedWith(live), live)
+}
+
+func (vol *Volume) protectedAmong(set []volumeRef, live *Copy) []volumeRef {
+	set = slices.DeleteFunc(set, func(v volumeRef) bool {
 		return v.live().IsProvisional() || (!v.vol.wantsStandby() && !v.vol.hasBackups())
 	})
 	if len(set) < 2 || !slices.Contains(set, volumeRef{vol, live.Index}) {
@@ -77,20 +96,48 @@ func (cat *Catalog) PassSet(id string) (set []protection.Pass) {
 	if own == nil || vol.sourceOf(own) == nil {
 		return nil
 	}
-	for _, v := range vol.protectedWith(vol.sourceOf(own)) {
-		live, m := v.live(), v.vol.activeMove(v.index)
-		for _, c := range v.standbys() {
-			borrowed := m != nil && m.UpdatesStandby() && m.From.ID() == c.ID()
-			if c.Agent == own.Agent && c.Complete() && (borrowed || (c.Following && cat.standbys.mayCopy(v.vol, live))) {
-				set = append(set, protection.Pass{Source: live.Reservation(), Copy: c.Reservation(), Last: c.Time})
-				break
-			}
+	for _, v := range vol.passedWith(vol.sourceOf(own)) {
+		if c, mayWrite := v.counterpartOf(own); mayWrite {
+			set = append(set, protection.Pass{Source: v.live().Reservation(), Copy: c.Reservation(), Last: c.Time})
 		}
 	}
 	if len(set) < 2 || !slices.ContainsFunc(set, func(p protection.Pass) bool { return p.Copy.Instance == id }) {
 		return nil
 	}
 	return set
+}
+
+// counterpartOf returns the standby copy of v that shares the passes of own, or nil, and whether it may have one now.
+// A copy of the same instant counts even if it is not Following, which a new leader decides only at its next poll.
+func (v volumeRef) counterpartOf(own *Copy) (counterpart *Copy, mayWrite bool) {
+	live, m := v.live(), v.vol.activeMove(v.index)
+	for _, c := range v.standbys() {
+		if c.Agent != own.Agent || !c.Complete() {
+			continue
+		}
+		if m != nil && m.UpdatesStandby() && m.Reads(c.ID()) {
+			return c, true
+		}
+		isAligned := c.Time.Equal(own.Time) && v.vol.wantsStandby()
+		if c.Following || (isAligned && !v.vol.siteOf(c, live, v.vol.standbyExclusion()).Excluded) {
+			return c, v.vol.standbys.mayCopy(v.vol, live)
+		}
+	}
+	return nil, false
+}
+
+// awaitsSet reports whether the next pass of a copy must wait, because it would leave the instant of its write set.
+func (vol *Volume) awaitsSet(own, live *Copy) bool {
+	if !own.Complete() || (vol.group == nil && len(vol.GroupMounts()) == 0) {
+		return false
+	}
+	if vol.volumeIndex.jobsVersion == 0 { // a job may connect further volumes
+		return true
+	}
+	return slices.ContainsFunc(vol.passedWith(live), func(v volumeRef) bool {
+		c, mayWrite := v.counterpartOf(own)
+		return c != nil && !mayWrite && c.Time.Equal(own.Time)
+	})
 }
 
 // commonStandbyAgent returns the agent to which the standby copy of an instance must go, or "". The first member of
@@ -131,34 +178,6 @@ func (vol *Volume) unmatchedVolume(live *Copy, c *Copy) string {
 		}
 	}
 	return ""
-}
-
-// checkOneInstant returns an error if the newest data of a write set is from different instants. Retained copies are
-// from a time at which the writers had stopped, and the worker chooses among backups.
-func (bs *backupSchedule) checkOneInstant(vol *Volume, live *Copy, policy protection.DamagePolicy) error {
-	set := vol.protectedWith(live)
-	if set == nil {
-		return nil
-	}
-	describe := func(r MoveRequest) string {
-		if r.Kind == Restore {
-			return "a backup"
-		}
-		return "the copy " + CopyID(r.from.Instance) + " from " + r.from.AsOf.UTC().Format(time.RFC3339)
-	}
-	own, possible := bs.newestData(vol, live, policy)
-	for _, v := range set {
-		other, found := bs.newestData(v.vol, v.live(), policy)
-		if !possible || !found || v.vol.activeMove(v.index) != nil || own.from.AsOf.Equal(other.from.AsOf) ||
-			(own.from.State == Retained && other.from.State == Retained) {
-			continue
-		}
-		return invalid("/service", "%s and %s have the same writer, but their newest data is from different instants: %s, "+
-			"and %s. Wait for %s, or restore backups with `muster volume restore`. To use a copy anyway, run "+
-			"`muster volume recover COPY --single-volume`",
-			volumeRef{vol, live.Index}.name(), v.name(), describe(own), describe(other), live.Host)
-	}
-	return nil
 }
 
 // BackupSet returns the scheduled backups of an instance's write set, or nil if it has fewer than two. It omits those

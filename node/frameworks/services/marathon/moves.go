@@ -227,7 +227,7 @@ func (a *API) startFromCopy(
 		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, "change", id) }
 		return request.Authorize(request.Service)
 	}
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err = authorize(s); err == nil {
 			probed, err = restore.VolumesToProbe(request, s.Storage())
 		}
