@@ -289,7 +289,7 @@ func TestSpareThatAnOrphanHasDisplacedIsDiverged(t *testing.T) {
 	first, orphan := w.copyOn("a"), w.copyOn("b")
 	delete(w.entries, standbyKeys+orphan)
 	w.steps("lead")
-	w.must(w.s.Storage().AttachVolumes(w.now, orphan, 0, w.machines("b")))
+	w.must(w.s.Storage().AttachVolumes(w.now, orphan, 0, asUsed(w.machines("b"))))
 	w.steps("is db#1 KILLED", "lead")
 	w.wantDiverged("a")
 	w.must(w.s.Storage().AttachVolumes(w.now, first, 0, w.machines("a", "b")))

@@ -296,7 +296,7 @@ func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
 			}
 			for n, id := range slices.Compact([]string{first, want}) {
 				w.steps("is " + task + " RUNNING")
-				w.must(w.s.Storage().AttachVolumes(w.now, id, 0, w.reservations()))
+				w.must(w.s.Storage().AttachVolumes(w.now, id, 0, asUsed(w.reservations())))
 				w.steps("is " + task + " KILLED")
 				w.wantStart("a", true)
 				task = fmt.Sprint("db#", n+3)

@@ -308,7 +308,7 @@ func (w *world) do(line string) {
 		} else if index, notNumber := strconv.Atoi(words[2]); notNumber != nil {
 			w.t.Fatal(notNumber)
 		} else {
-			err = w.s.Storage().AttachVolumes(w.now, id, index, w.reservations())
+			err = w.s.Storage().AttachVolumes(w.now, id, index, asUsed(w.reservations()))
 		}
 		if err != nil {
 			w.printf("%v", err)

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
+	"muster/offers/extension/generation"
 )
 
 // This file serves the requests for backups. All nodes share one store, whatever its location.
@@ -41,6 +42,10 @@ func (c *volumeCall) serveList() error {
 }
 
 func (c *volumeCall) serveBackup() error {
+	hasData := func(v *volume) bool { return !v.isBlank() }
+	if c.Generation == generation.Unspecified && !slices.ContainsFunc(c.volumes, hasData) {
+		return permanent("the copy has no data")
+	}
 	if c.node.full {
 		return errDiskFull
 	}
@@ -102,6 +107,10 @@ func (c *volumeCall) storeArchive(states []capture, taken time.Time) wire.Result
 	result := wire.Result{Time: taken.UTC(), Recipient: c.Recipient}
 	if len(c.Parts) > 0 {
 		result.Lineages = c.describeHistory().Lineages
+	}
+
+	if c.Store == nil { // a download
+		return result
 	}
 
 	var written []archive

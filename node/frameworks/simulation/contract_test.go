@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -104,7 +105,7 @@ func (c *contract) open(n contractNode, v wire.Volume, r wire.Request) contractS
 
 func (c *contract) await(want string, s contractStream) wire.Result {
 	c.Helper()
-	result, err := s.await(nil)
+	result, err := s.await(io.Discard)
 	if got := outcomeOfRequest(err); got != want {
 		c.Fatalf("got %s (%v), want %s", got, err, want)
 	}
@@ -197,8 +198,10 @@ func (c *contract) testIdle() {
 
 func (c *contract) testFill() {
 	c.startWriter(dataVolume, 1, 1)
-	fill := wire.Request{Operation: wire.Fill}
+	fill, download := wire.Request{Operation: wire.Fill}, wire.Request{Operation: wire.Backup, Service: "/db"}
+	c.call(rejected, c.target, dataVolume, download) // it is blank
 	c.pass(succeeds, dataVolume, dataVolume, fill)
+	c.call(succeeds, c.target, dataVolume, download)
 	c.equal("data", c.target.disk(dataVolume).read(), 1)
 	c.equal("lineages", c.state(c.target, dataVolume).Lineages, c.state(c.source, dataVolume).Lineages)
 	c.call(rejected, c.target, dataVolume, wire.Request{Operation: wire.Settle}) // it is no standby copy

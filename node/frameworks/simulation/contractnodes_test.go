@@ -18,6 +18,7 @@ import (
 	agentvolume "muster/node/agent/volume"
 	"muster/node/volumes"
 	"muster/node/volumes/wire"
+	"muster/offers/acl"
 	"muster/offers/mesos"
 )
 
@@ -47,7 +48,9 @@ type contractDisk interface {
 func persistentResource(v wire.Volume) *mesos.Resource {
 	return &mesos.Resource{
 		Reservations: []*mesos.Resource_ReservationInfo{{Role: &v.Role}},
-		Disk:         &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &v.ID}},
+		Disk: &mesos.Resource_DiskInfo{
+			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &v.ID, Principal: new(acl.BuiltInPrincipal)},
+		},
 	}
 }
 

@@ -232,8 +232,11 @@ func (w *world) attachVolumes(st step) {
 			return definition.ErrUnknown
 		}
 		chosen, index := free[st.number(1)%len(free)], st.number(2)
-		_, err := w.attachInPlace(b.now, chosen, restore.AttachRequest{Index: index})
-		if err != nil || w.oracle != nil {
+		request := restore.AttachRequest{Index: index}
+		if w.oracle != nil {
+			return w.attachCopy(b.now, chosen, request)
+		}
+		if _, err := w.attachInPlace(b.now, chosen, request); err != nil {
 			return err
 		}
 		for _, a := range w.byOwner[service] {

@@ -156,6 +156,8 @@ func (c *volumeCall) openVolume(named wire.Volume, expected uint64) error {
 // isCopy reports whether a pass of a standby copy has begun on the volume, and no task has used it since.
 func (v *volume) isCopy() bool { return v.followed && v.generation == 0 }
 
+func (v *volume) isBlank() bool { return v.generation == 0 && !v.followed && len(v.content) == 0 }
+
 func (v *volume) isCompleteCopy() bool { return v.isCopy() && !v.passed.IsZero() }
 
 // guardCopy keeps readers from an incomplete standby copy, and other writers from any.

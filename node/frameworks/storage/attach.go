@@ -18,6 +18,9 @@ func (cat *Catalog) needsMove(v VolumeSet) bool {
 	if v.State != Orphaned || a == nil {
 		return v.State == Standby || v.State == Retained || v.State == Incoming
 	}
+	if cat.mayBeBlank(v) {
+		return true
+	}
 	if slices.ContainsFunc(cat.volumes[v.Service].trackedVolumes(), func(other *Volume) bool {
 		chosen := other.onlyCopy()
 		return other.bindsUsers() && chosen != nil && chosen.Agent != v.Agent // the instance could not start next to v
@@ -27,6 +30,15 @@ func (cat *Catalog) needsMove(v VolumeSet) bool {
 	cat.agents.Refresh()
 	m, known := cat.agents.ByID[v.Agent]
 	return a.Standby != nil && known && !placement.Matcher(a)(m.Node)
+}
+
+// mayBeBlank reports whether neither a task nor a complete pass is known to have written to an orphan. Only its node can
+// tell, because the generation is that of its last registration.
+func (cat *Catalog) mayBeBlank(orphan VolumeSet) bool {
+	if f := cat.recovery.SightingOf(orphan.Instance); f != nil && f.InUse {
+		return false
+	}
+	return orphan.Generation == 0 && orphan.AsOf.IsZero()
 }
 
 // AttachVolumes gives spare or orphaned volumes to the instance of a service that has the given index. The volumes are

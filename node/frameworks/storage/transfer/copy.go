@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"io"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -10,6 +11,7 @@ import (
 	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
+	"muster/offers/extension/generation"
 )
 
 const (
@@ -84,7 +86,24 @@ func (v moveAttempt) settleCopy(ctx context.Context, m storage.Move) (wire.Resul
 	case m.FromLineage != "", state.Generation == 0:
 		operation = wire.Settle
 	}
-	return v.call(ctx, m.From.Reservation(), wire.Request{Operation: operation}, v.setProgress, nil)
+	settled, err := v.call(ctx, m.From.Reservation(), wire.Request{Operation: operation}, v.setProgress, nil)
+
+	// An orphan that a move or a restore has filled has no pass, and may still be the only copy of its data.
+	isNamedReservation := m.Kind == storage.Attachment && !storage.IsGroupVolume(m.Service)
+	if isNamedReservation && m.FromLineage == "" && state.Generation == 0 && outcomeOf(err) == storage.FailedPermanently {
+		return state, v.checkHasData(ctx, m)
+	}
+	return settled, err
+}
+
+// checkHasData has a node read a copy that no task has used. The node rejects one that is blank, or that has only a part
+// of a pass or of a restore.
+func (v moveAttempt) checkHasData(ctx context.Context, m storage.Move) error {
+	at := m.From.Reservation()
+	at.Generation = generation.Unspecified // with a generation, it would count as an instance's own, which may be blank
+	read := wire.Request{Operation: wire.Backup, Service: m.Service, Index: m.Index}
+	_, err := v.call(ctx, at, read, v.setProgress, io.Discard)
+	return err
 }
 
 // A copyPass brings the target up to date with a source, and makes it durable.

@@ -38,6 +38,8 @@ type standbyRig struct {
 	failing  string    // a request that fails permanently
 	nextPass time.Time // before which the source defers passes
 	passTime time.Duration
+
+	alsoFailing string // like failing
 }
 
 var officeBackup = backups.Backup{Service: "/db", Time: time.Unix(1e9, 0).UTC(), Lineage: "1000000000aaaaaa", Verified: true}
@@ -90,7 +92,7 @@ func (r *standbyRig) serve(conn net.Conn, node string) {
 	}
 	response := wire.Event{Result: &wire.Result{Lineages: []string{officeBackup.Lineage}}}
 	switch text {
-	case r.failing, "shop list":
+	case r.failing, r.alsoFailing, "shop list":
 		response = wire.Event{Error: &wire.Error{Message: "failed", Permanent: true}}
 	case "shop publish":
 		r.mu.Lock()
@@ -169,6 +171,22 @@ func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
 	err := moveAttempt{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), storage.Move{From: standby, Secondary: standby})
 	if outcomeOf(err) != storage.FailedPermanently {
 		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
+	}
+}
+
+func TestOrphanWithoutAPassIsAttachedOnlyIfItHasData(t *testing.T) {
+	orphan := &storage.Copy{Agent: "office"}
+	m := storage.Move{Kind: storage.Attachment, Service: "/db", From: orphan, Secondary: orphan}
+	for _, isBlank := range []bool{false, true} {
+		r := newStandbyRig()
+		r.failing = "office settle"
+		if isBlank {
+			r.alsoFailing = "office backup"
+		}
+		_, err := moveAttempt{Worker: r.Worker, job: &job{}}.settleCopy(t.Context(), m)
+		if (err != nil) != isBlank || (outcomeOf(err) == storage.FailedPermanently) != isBlank {
+			t.Errorf("blank: %v: got the error %v after %q", isBlank, err, r.requests)
+		}
 	}
 }
 
