@@ -31,6 +31,7 @@ type groupLine struct {
 	waived  uint64 // the processes launched before this have been given up
 	free    bool   // the next process may find any data
 	forked  bool   // the data has two branches, between which only a user can choose
+	hidden  bool   // a rewound leader no longer waits for the machine, which has not registered yet
 
 	splitSince time.Time // see checkSplits
 	splitTerm  uint64
@@ -81,6 +82,7 @@ func (w *world) mountGroupVolumes(p *process) bool {
 			disk.installed[key] = &volume{generation: generation.First, lineage: w.newLineage()}
 		}
 		l, content := w.groupLine(key, p.node.name), disk.installed[key].content
+		l.forked = l.forked || l.hidden
 		if p.serial < l.waived || l.forked {
 			continue
 		}

@@ -64,6 +64,9 @@ func (w *world) recordRegistration(n *node, r *protocol.Register) {
 		for _, l := range w.oracle.lines {
 			l.hidden = l.hidden && l.machine != n.peer()
 		}
+		for _, l := range w.groupLines {
+			l.hidden = l.hidden && l.machine != n.peer()
+		}
 	}
 	w.reported[n.peer()] = placement.HistoriesOf(r)
 }

@@ -49,6 +49,9 @@ func (w *world) restoreImage(step) {
 		for _, l := range w.oracle.lines {
 			l.hidden = l.hidden || (w.rewinds.restored.Equal(restored) && w.rewinds.ahead[l.machine])
 		}
+		for _, l := range w.groupLines {
+			l.hidden = l.hidden || (w.rewinds.restored.Equal(restored) && w.rewinds.ahead[l.machine])
+		}
 	})
 }
 
