@@ -109,7 +109,7 @@ func (s scope) apply(sc scenario) scenario {
 		steps = append(steps, st)
 	}
 	sc.steps = steps
-	return s.avoidKnownDefects(sc)
+	return sc
 }
 
 func (s scope) isShared() bool { return len(s.groups) > 0 && !s.perNode }

@@ -85,9 +85,6 @@ func playAndRecord(t *testing.T, sc scenario) *violation {
 
 func history(generate func(uint64) scenario, seed uint64) scenario {
 	sc := withSettingsOfSeed(generate(seed))
-	if *knownDefects {
-		sc.settings = append(sc.settings, "known-defects")
-	}
 	skipped := strings.Split(*skipOps, ",")
 	sc.steps = slices.DeleteFunc(sc.steps, func(s step) bool { return slices.Contains(skipped, s.op) })
 	return sc

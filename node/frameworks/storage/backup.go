@@ -204,6 +204,7 @@ func (bs *backupSchedule) advance(now time.Time, vol *Volume) {
 		r.Searching = !r.WasWiped && !vol.mayHaveData()
 		bs.records[vol.id] = r
 	}
+	bs.pollAwaitedNodes(now, vol, r)
 	bs.expireSearchWarning(now, vol, r)
 	bs.wake(vol, r)
 	b := vol.latest().Backup

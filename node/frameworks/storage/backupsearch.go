@@ -23,13 +23,12 @@ import (
 // searchWarningPeriod is the minimum time for which a search that has timed out is reported.
 const searchWarningPeriod = 24 * time.Hour
 
-// BackupSearches returns the searches that services are waiting for.
+// BackupSearches returns the searches that services are waiting for. A search begins only when no node is awaited that
+// may have the data itself.
 func (cat *Catalog) BackupSearches() (out []protection.BackupSearch) {
-	if cat.recovery != nil && cat.recovery.Incomplete() {
-		return nil // the volumes may be on a node that has not reported yet
-	}
 	for _, id := range slices.Sorted(maps.Keys(cat.backups.records)) {
-		if a := cat.App(id); cat.backups.records[id].Searching && a != nil && a.Backup != nil {
+		a := cat.App(id)
+		if cat.backups.records[id].Searching && a != nil && a.Backup != nil && !cat.volumes[id].awaitsNodes() {
 			search := protection.BackupSearch{
 				Service: id, Role: a.Role, Backup: *a.Backup, Global: a.IsGlobal(), Excluded: map[string]bool{},
 			}
@@ -45,6 +44,18 @@ func (cat *Catalog) BackupSearches() (out []protection.BackupSearch) {
 		}
 	}
 	return out
+}
+
+// pollAwaitedNodes wakes the worker periodically while a search cannot begin. No event marks the end of that.
+func (bs *backupSchedule) pollAwaitedNodes(now time.Time, vol *Volume, r *backupRecord) {
+	if !r.Searching || r.searchPoll != nil || !vol.awaitsNodes() {
+		return
+	}
+	r.searchPoll = bs.timers.Schedule(now.Add(volumePollInterval), func() {
+		r.searchPoll = nil
+		bs.markChanged(vol.id)
+		bs.wakeWorker()
+	})
 }
 
 // searchingRecord returns nil if a search has finished, or if the definition has changed since it began.

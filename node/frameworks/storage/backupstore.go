@@ -22,6 +22,7 @@ type backupRecord struct {
 	protection.Backups
 	next       time.Time
 	timer      *timers.Timer                  // nil until next has been computed
+	searchPoll *timers.Timer                  // see pollAwaitedNodes; may be nil
 	definition definition.Backup              // as advance last saw it
 	retries    map[int]protection.BackupRetry // by index
 	dueSpares  []int                          // indexes whose backups wait for the service to be scaled up

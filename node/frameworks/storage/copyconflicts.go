@@ -21,6 +21,8 @@ func (cat *Catalog) DirectoryConflicts() (out []recovery.Difference) {
 	for _, id := range slices.Sorted(maps.Keys(cat.volumeIndex.tracked)) {
 		vol := cat.volumes[id]
 		cat.agents.Refresh()
+		isSearching := vol.group.search.running() || cat.backups.describeSearch(vol) != ""
+		waiting = waiting || isSearching || (vol.hasWriter() && vol.mayBeUnrecorded())
 		var own []recovery.Difference
 		for _, live := range vol.liveCopies() {
 			waiting = waiting || live.trust != confirmed
@@ -44,7 +46,7 @@ func (cat *Catalog) DirectoryConflicts() (out []recovery.Difference) {
 		}
 		out = append(out, recovery.OwnedBy(cat.PlainNames(id), own...)...)
 	}
-	if waiting && !cat.recovery.Incomplete() {
+	if waiting && cat.recovery != nil && !cat.recovery.Incomplete() {
 		out = append(out, cat.describeUnlistedAgents()...)
 	}
 	return out

@@ -71,19 +71,20 @@ func (cat *Catalog) RecordCopyList(now time.Time, agent string, listed []protect
 	setKey(&cat.volumeIndex.searched, agent, true)
 	for _, id := range slices.Sorted(maps.Keys(cat.volumeIndex.tracked)) {
 		vol := cat.volumes[id]
-		if vol.wantsCopyLists() {
-			for _, c := range listed {
-				vol.recordFoundDirectory(m.Node, c)
-			}
-			cat.markChanged(id)
-		}
 		prefix := copyPrefix(vol.group.Group, vol.group.Name)
 		for _, c := range listed {
 			if uuid, own := strings.CutPrefix(c.ID, prefix); own && isUUID(uuid) && c.Generation <= maxReportedGeneration {
 				vol.recordListedCopy(vol.copyWithUUID(now, instance.NoIndex, m.Node, uuid), c)
 			}
 		}
+		if vol.wantsCopyLists() {
+			for _, c := range listed {
+				vol.recordFoundDirectory(m.Node, c)
+			}
+			cat.markChanged(id)
+		}
 	}
+	cat.wakeWorker() // a search for backups may be waiting
 	cat.scheduler.Tick(now)
 }
 
@@ -97,9 +98,18 @@ func (vol *Volume) recordListedCopy(found *Copy, listed protection.ShelvedCopy) 
 		return
 	}
 
+	node := vol.agents.ByID[found.Agent].Node
+	if vol.isUnrecordedData(node, listed) {
+		vol.adoptUnrecordedData(found)
+		vol.observeListed(found, listed)
+		return
+	}
+
 	live := vol.onlyCopy()
 	if own := vol.live.OnAgent[found.Agent]; len(own) == 1 && listed.Installed {
 		live = own[0]
+	} else if live == nil && len(own) == 0 && listed.Installed {
+		live = vol.liveOnNode(node) // the node has replaced another one since the state was saved
 	}
 	if live != nil {
 		found.Index = live.Index
@@ -114,7 +124,7 @@ func (vol *Volume) recordListedCopy(found *Copy, listed protection.ShelvedCopy) 
 		vol.observeListed(found, listed)
 	case listed.Installed && live.IsProvisional() && live.Agent == found.Agent:
 		return // the node is about to give it the ID of live
-	case (competes || !listed.Installed) && vol.mayClaimCopy(vol.agents.ByID[found.Agent].Node):
+	case (competes || !listed.Installed) && vol.mayClaimCopy(node):
 		found.generation = listed.Generation
 		found.passRecord = &passRecord{
 			Time: cmp.Or(listed.Time, vol.now), Lineage: listed.Lineage, Undated: listed.Time.IsZero(),

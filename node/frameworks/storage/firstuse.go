@@ -131,6 +131,10 @@ func (vol *Volume) advanceCopySearch() {
 	if !search.running() && (wanted || !search.hasRun) {
 		vol.beginCopySearch()
 	}
+	if search.running() && vol.awaitsNodes() {
+		search.began = vol.now // the last node to return gets the whole timeout
+		return
+	}
 	if search.running() && vol.awaitsCopyLists() {
 		return
 	}
@@ -150,9 +154,6 @@ func (vol *Volume) advanceCopySearch() {
 }
 
 func (vol *Volume) awaitsCopyLists() bool {
-	if r := vol.recovery; r != nil && r.Incomplete() {
-		return true // the volume may be in use on a node that has not reported yet
-	}
 	if vol.now.Sub(vol.group.search.began).Abs() >= copySearchTimeout {
 		return false
 	}
@@ -168,7 +169,7 @@ func (vol *Volume) awaitsCopyLists() bool {
 func (vol *Volume) foundAgents() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(vol.group.search.found)), func(agent string) bool {
 		m, known := vol.agents.ByID[agent]
-		return !known || (vol.group.Shared && m.Host != chosenHost(vol.users()))
+		return !known || len(vol.live.OnAgent[agent]) > 0 || (vol.group.Shared && m.Host != chosenHost(vol.users()))
 	})
 }
 

@@ -15,6 +15,9 @@ func (vol *Volume) recoverLostCopies() {
 			vol.doubtAbout(live.Index) != "" {
 			continue
 		}
+		if live.isOnlyInBackups() && vol.mayBeUnrecorded() {
+			continue
+		}
 		if a := vol.group.arrangements[live.ID()]; heir != "" && (a == nil || !a.missing) {
 			continue // the disk may have returned
 		}

@@ -65,6 +65,9 @@ func (vol *Volume) agentsWithData() []string {
 	if len(used) == 0 && !slices.ContainsFunc(vol.users(), volumeUser.protects) && !vol.awaitsRecoveryLists() {
 		return nil
 	}
+	if len(used) == 0 && len(vol.policy.AwaitedNodes()) > 0 { // a rewound state lacks Compose's earlier choice too
+		return nil
+	}
 	switch beside := vol.agentOfOtherVolumes(); {
 	case beside != "" && (len(used) == 0 || slices.Contains(used, beside)):
 		return []string{beside}

@@ -102,6 +102,9 @@ func (cat *Catalog) StartMove(now time.Time, r MoveRequest, machines []placement
 	if err := cat.checkGroupVolumesMove(r); err != nil {
 		return Move{}, err
 	}
+	if err := cat.checkRecorded(r.Service); err != nil {
+		return Move{}, err
+	}
 	if requested, err := cat.requestedVolumes(r); err != nil {
 		return Move{}, err
 	} else if requested != nil {
