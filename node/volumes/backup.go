@@ -209,6 +209,11 @@ func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain w
 	if err != nil {
 		return result, err
 	}
+	if b.Manual && len(c.Parts) == 0 && to.name == "" {
+		if b, err = to.avoidSharedArchive(ctx, b); err != nil {
+			return result, err
+		}
+	}
 	if result.Location, err = to.put(ctx, c, b, usage, write); err != nil {
 		return result, err
 	}

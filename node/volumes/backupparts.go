@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 	"slices"
+	"time"
 
 	"muster/node/agent/volume"
 	"muster/node/volumes/archive"
@@ -71,6 +72,27 @@ func (c *call) finishBackup(ctx context.Context, to *place, first backups.Backup
 		warning = errors.Join(warning, bucket.CheckVersionsExpire(ctx))
 	}
 	return warning, nil
+}
+
+// avoidSharedArchive names a backup of one volume after a later second, if it would otherwise replace an archive that
+// holds further volumes.
+func (p *place) avoidSharedArchive(ctx context.Context, b backups.Backup) (backups.Backup, error) {
+	// Credentials need not allow a listing, and may then report any error for a missing file. If the store is
+	// unavailable, the write reports that.
+	existing, err := p.Get(ctx, b.Name())
+	if err != nil {
+		return b, nil
+	}
+	existing.Close()
+
+	ofGroup, err := p.List(ctx, backups.GroupPrefix(b.Service))
+	if err != nil {
+		return b, classify(fmt.Errorf("list the backups of group %s: %w", path.Dir(b.Service), err))
+	}
+	for backups.IsReferenced(b.Name(), ofGroup) {
+		b.Time = b.Time.Add(time.Second)
+	}
+	return b, nil
 }
 
 func (p *place) putReference(ctx context.Context, b backups.Backup) error {

@@ -88,6 +88,24 @@ func TestArchiveExpiresOnlyWithAllItsParts(t *testing.T) {
 	}
 }
 
+func TestBackupOfOneVolumeKeepsSharedArchiveOfSameSecond(t *testing.T) {
+	_, target := newWriteSet(t)
+	target.allowDirectories()
+	request := backupOfParts(t.TempDir())
+	request.FromCopy = true // both backups get the time of the pass
+	request.Store.Scheduled = false
+	shared, err := target.call(request)
+	check(t, err)
+
+	request.With = nil
+	request.Parts = nil
+	single, err := target.call(request)
+	check(t, err)
+	if single.Location == shared.Location {
+		t.Errorf("the backup of one volume has replaced %s", shared.Location)
+	}
+}
+
 func TestBackupOutlastsATaskThatExitsBeforeItsFreeze(t *testing.T) {
 	source := newSourceNode(t, "")
 	source.allowDirectories()

@@ -119,6 +119,9 @@ func (c *volumeCall) storeArchive(states []capture, taken time.Time) wire.Result
 		a := archiveOf(part, states[:len(part.Volumes)], result.Time)
 		states = states[len(part.Volumes):]
 		a.Manual = !c.Store.Scheduled
+		for a.Manual && len(parts) == 1 && c.w.isReferenced(a.Name()) {
+			a.Time = a.Time.Add(time.Second)
+		}
 		if n > 0 {
 			a.Archive = written[0].Name()
 		}
@@ -162,11 +165,16 @@ func (w *world) putArchive(a archive) {
 	w.archives = append(w.archives, a)
 }
 
+// isReferenced reports whether a file holds further volumes.
+func (w *world) isReferenced(name string) bool {
+	return slices.ContainsFunc(w.archives, func(a archive) bool { return a.Archive == name })
+}
+
 // deleteArchive checks that another backup has the archive's last write. After a user has returned to older data, it need
 // only have the first. A file stays as long as another part refers to it.
 func (w *world) deleteArchive(b backups.Backup) {
 	name := b.Name()
-	if slices.ContainsFunc(w.archives, func(a archive) bool { return a.Archive == name }) {
+	if w.isReferenced(name) {
 		return
 	}
 	at := slices.IndexFunc(w.archives, func(a archive) bool { return a.Backup == b })

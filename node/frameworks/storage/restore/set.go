@@ -143,7 +143,7 @@ func (set restoreSet) chooseInstant(owner *restoredVolume, named backups.Backup,
 		if v.query.Node != "" && named.Node != "" {
 			v.query.Node = named.Node
 		}
-		b, err := backups.At(all, v.query, named.Time)
+		b, err := backups.At(all, v.query, named)
 		if err != nil {
 			problem := "no backup"
 			if errors.Is(err, backups.ErrAmbiguous) {
