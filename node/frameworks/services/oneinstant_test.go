@@ -37,10 +37,10 @@ func (w writeSetWorld) finishPasses(passes ...protection.Pass) {
 	}
 }
 
-// recoverFirstVolume requests a recovery after only the source of the first pass has failed.
-func (w writeSetWorld) recoverFirstVolume() error {
+// recoverFirstVolume requests a recovery after only the source of the first pass has failed. agent may be "".
+func (w writeSetWorld) recoverFirstVolume(agent string) error {
 	_, err := w.s.Storage().StartMove(w.now, storage.MoveRequest{
-		Kind: storage.Recovery, Service: "/shop/db", AllUnavailable: []string{w.passes[0].Source.Instance},
+		Kind: storage.Recovery, Service: "/shop/db", Agent: agent, AllUnavailable: []string{w.passes[0].Source.Instance},
 	}, w.machines("a", "b", "c"))
 	return err
 }
@@ -48,7 +48,7 @@ func (w writeSetWorld) recoverFirstVolume() error {
 func TestRecoveryIsRejectedIfAVolumeOfTheWriterHasNoCopy(t *testing.T) {
 	w := newWriteSetWorld(t)
 	w.finishPasses(w.passes[0])
-	if err := w.recoverFirstVolume(); err == nil || !strings.Contains(err.Error(), "--single-volume") {
+	if err := w.recoverFirstVolume("agent-a"); err == nil || !strings.Contains(err.Error(), "--single-volume") {
 		t.Errorf("got %v and the moves %+v, want a rejection with a remedy", err, w.s.Storage().Moves())
 	}
 }
@@ -57,7 +57,7 @@ func TestRecoveryFailsIfNodesReportDifferentInstants(t *testing.T) {
 	for gap, wantFailure := range map[time.Duration]bool{0: false, time.Second: true} {
 		w := newWriteSetWorld(t)
 		w.finishPasses(w.passes...)
-		w.must(w.recoverFirstVolume())
+		w.must(w.recoverFirstVolume(""))
 
 		// Neither time is the recorded one, as if the report of a pass had been lost.
 		for n, m := range w.s.Storage().Moves() {
