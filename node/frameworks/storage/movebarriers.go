@@ -34,7 +34,7 @@ func (cat *core) allHaveReached(m *Move, phase string) bool {
 
 // requestStop is the first barrier. It stops the users of a ready move and of its companions, if all of them may stop.
 func (mv *mover) requestStop(now time.Time, m *Move) {
-	if mv.failIfIncomplete(now, m) || mv.failIfInstantsDiffer(now, m) {
+	if mv.failIfIncomplete(now, m) || mv.failIfInstantsDiffer(now, m) || mv.failIfBackupsDiffer(now, m) {
 		return
 	}
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/storage/protection"
+	"muster/node/volumes/backups"
 )
 
 // A request that replaces the data of one member of a write set replaces that of all protected members, from one
@@ -131,6 +132,27 @@ func (mv *mover) failIfInstantsDiffer(now time.Time, m *Move) bool {
 				mv.fail(now, m, describeCopy(a.From.ID(), a.Transfer.BackupTime)+" and "+
 					describeCopy(b.From.ID(), b.Transfer.BackupTime)+" have the same writer, but are from different instants. "+
 					"Wait for their next pass, or restore backups with `muster volume restore`. "+singleVolumeRemedy)
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// failIfBackupsDiffer is failIfInstantsDiffer for restores of the latest backups. The worker chooses for each move
+// separately, so a backup that finishes in between reaches only some of them.
+func (mv *mover) failIfBackupsDiffer(now time.Time, m *Move) bool {
+	restored := slices.DeleteFunc(mv.together(m), func(o *Move) bool {
+		isLatest := o.Kind == Restore && !o.Reverting && o.Upload == "" && !backups.IsArchive(o.Archive)
+		return !isLatest || !o.HasReached(Ready) || o.Transfer.BackupTime.IsZero() || !mv.volumes[o.Service].hasBackups()
+	})
+	for n, a := range restored {
+		for _, b := range restored[:n] {
+			shareSchedule := sameSchedule(mv.definitionOf(a.Service).Backup, mv.definitionOf(b.Service).Backup)
+			differ := a.Transfer.BackupTime.Unix() != b.Transfer.BackupTime.Unix()
+			if shareSchedule && differ && slices.Contains(mv.WriterVolumeIDs(a.Service), b.Service) {
+				mv.fail(now, m, "the backups "+a.Transfer.Archive+" and "+b.Transfer.Archive+" have the same writer, but are "+
+					"from different instants: restore again, with the full name of a backup")
 				return true
 			}
 		}
