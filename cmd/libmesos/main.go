@@ -1,6 +1,8 @@
 package main
 
 /*
+// C23, under the name that the cross compilers of Debian 12 also accept.
+#cgo CFLAGS: -std=gnu2x
 #include <stdint.h>
 #include <stdlib.h>
 */

@@ -2,7 +2,7 @@
 // on it, and so that it is built with its own versions of its dependencies.
 module muster/deploy/bench/wireguard
 
-go 1.26
+go 1.27
 
 tool golang.zx2c4.com/wireguard
 

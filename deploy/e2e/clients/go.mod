@@ -2,7 +2,7 @@
 // own: example-scheduler needs versions that nothing else should get.
 module muster/deploy/e2e/clients
 
-go 1.26
+go 1.27
 
 tool (
 	github.com/letsencrypt/pebble/v2/cmd/pebble

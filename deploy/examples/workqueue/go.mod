@@ -1,6 +1,6 @@
 module workqueue
 
-go 1.26
+go 1.27
 
 require muster v0.0.0
 

@@ -2,7 +2,9 @@
 
 package shim
 
-import "C" // for init.c, the container's first process
+// // For init.c, the container's first process. It is C23, under the name that Debian 12's cross compilers also accept.
+// #cgo CFLAGS: -std=gnu2x
+import "C"
 
 import (
 	"encoding/binary"
