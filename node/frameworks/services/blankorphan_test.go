@@ -2,12 +2,12 @@ package services
 
 import (
 	"errors"
+	"maps"
 	"testing"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/storage"
 	"muster/offers/extension/generation"
-	"muster/offers/protocol"
 )
 
 // asUsed returns machines that have reported the first generation for all volumes. A node does so for those that a task
@@ -17,7 +17,7 @@ func asUsed(machines []placement.Machine) (used []placement.Machine) {
 		histories := placement.Histories{}
 		for _, r := range m.Reservations() {
 			for _, v := range r.Volumes {
-				histories[r.Role+"/"+v.ID] = &protocol.VolumeHistory{Generation: new(generation.First)}
+				maps.Copy(histories, placement.Histories{r.Role + "/" + v.ID: {Generation: new(generation.First)}})
 			}
 		}
 		used = append(used, m.WithHistories(histories))
