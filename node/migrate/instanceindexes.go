@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/instance"
+	"muster/node/frameworks/placement"
 	"muster/offers/registry"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/kubernetes/clusters"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/services"
 	"muster/node/images"
 	"muster/node/volumes/csi"
 	"muster/offers/registry"

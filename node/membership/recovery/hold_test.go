@@ -9,8 +9,8 @@ import (
 
 	"muster/node/config"
 	"muster/node/frameworks/placement/placementtest"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/services"
 	"muster/offers/registry"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
