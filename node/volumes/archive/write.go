@@ -68,7 +68,7 @@ func Write(ctx context.Context, out io.Writer, m Manifest, trees []Tree, progres
 			directory += "." + strconv.Itoa(n)
 		}
 		v := Volume{Path: t.Path, Directory: directory, Bytes: size, Lineage: t.Lineage}
-		if t.Part != (Part{m.Service, m.Index}) {
+		if t.Part != (Part{Service: m.Service, Index: m.Index}) {
 			v.Part = t.Part
 		}
 		m.Volumes = append(m.Volumes, v)
