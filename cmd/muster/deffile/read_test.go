@@ -112,6 +112,10 @@ func TestReadErrorsNameTheLine(t *testing.T) {
 	if err == nil || !strings.HasPrefix(err.Error(), "a.json:3: invalid JSON") {
 		t.Errorf("got %v, want a JSON error on line 3", err)
 	}
+	_, err = Parse("a.json", []byte("{\"id\": \"a\"}\n{\"id\": \"b\",\n\n?}"), testSchema.ExpectsString)
+	if err == nil || !strings.HasPrefix(err.Error(), "a.json:4: invalid JSON") {
+		t.Errorf("got %v, want a JSON error on line 4, in the second value", err)
+	}
 	_, err = Parse("a.json", []byte("{\"id\": \"a\",\n// YAML would read this as a key\n\"n\": 1}"), testSchema.ExpectsString)
 	if err == nil || !strings.HasPrefix(err.Error(), "a.json:2: invalid JSON") {
 		t.Errorf("got %v, want a JSON error on line 2", err)

@@ -112,11 +112,19 @@ func parseJSON(name string, text []byte) ([]*yaml.Node, error) {
 			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, p.currentLine(), err)
+			return nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, p.lineOfError(err), err)
 		}
 		roots = append(roots, root)
 	}
 	return roots, nil
+}
+
+// lineOfError returns the line of the offending byte. The decoder's own position is that of the last valid token.
+func (p *jsonParser) lineOfError(err error) int {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > 0 {
+		return 1 + bytes.Count(p.text[:syntax.Offset-1], []byte("\n"))
+	}
+	return p.currentLine()
 }
 
 func (p *jsonParser) currentLine() int {
