@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -275,10 +276,10 @@ func fieldAt(t reflect.Type, path []string) (reflect.Type, bool) {
 
 // reportUnused can only report a key that the loader stores in the project.
 func TestEveryKeyOfTheSchemaIsVisibleToTheTranslation(t *testing.T) {
-	appliedByLoader := []string{"include", "version"}
+	appliedByLoader := regexp.MustCompile(`^(include|version|jobs\.\*\.extends)\b`)
 	for _, p := range schema.AttributePaths() {
 		path := strings.Split(string(p), ".")
-		if _, ok := fieldAt(reflect.TypeFor[types.Project](), path); !ok && !slices.Contains(appliedByLoader, path[0]) {
+		if _, ok := fieldAt(reflect.TypeFor[types.Project](), path); !ok && !appliedByLoader.MatchString(string(p)) {
 			t.Errorf("no field holds the key %s", p)
 		}
 	}
