@@ -38,11 +38,6 @@ func (cat *Catalog) CopiesWithUnknownCondition(now time.Time) (unknown []VolumeS
 	return unknown
 }
 
-func (cat *core) isReachable(agent string) bool {
-	m, known := cat.agents.ByID[agent]
-	return known && m.State != agents.Unreachable && cat.agents.Responds(agent)
-}
-
 // RecordCondition caches a node's response about one of CopiesWithUnknownCondition, unless a pass or a verification
 // has overtaken it.
 func (cat *Catalog) RecordCondition(id string, reported protection.Condition) {

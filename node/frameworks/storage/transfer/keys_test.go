@@ -1,5 +1,7 @@
 package transfer
 
+//lint:file-ignore SA1019 the keys of backups and snapshots are X25519 keys, which every release reads
+
 import (
 	"context"
 	"encoding/json"
