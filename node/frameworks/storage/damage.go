@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/frameworks/agents"
 	"muster/node/frameworks/storage/protection"
 )
 
