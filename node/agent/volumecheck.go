@@ -90,6 +90,10 @@ func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
 		}
 		for _, mount := range groupMounts(info.GetContainer()) {
 			_, name, _ := strings.Cut(mount, "/")
+			if generation.ExpectsCopy(info, path.Clean(name)) {
+				steps = append(steps, func() error { return a.volumes.RequireGroupCopy(mount) })
+			}
+
 			used := generation.ExpectsGroupVolume(info, path.Clean(name))
 			if t.Framework.Info.GetName() == "metronome" || !mountsWritable(info.GetContainer(), mount) {
 				steps = append(steps, func() error { return a.volumes.VisitGroupVolume(mount) })

@@ -17,6 +17,7 @@ import (
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/offers/acl"
+	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 )
 
@@ -179,6 +180,32 @@ func TestMountedGroupVolumeIsNotDeleted(t *testing.T) {
 			}, at))
 			if _, err := r.agent.DeleteVolume(t.Context(), at, lineage.Record{Generation: 1}); !errors.Is(err, want) {
 				t.Errorf("while a task mounts %s: got %v, want %v", mount, err, want)
+			}
+		})
+	}
+}
+
+func TestReaderDoesNotCreateAConfirmedGroupVolume(t *testing.T) {
+	for confirmed, want := range map[string]mesos.TaskState{
+		"a": mesos.TaskState_TASK_FAILED, "b": mesos.TaskState_TASK_RUNNING,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, nil).ready()
+			defer r.end()
+			task := command("t")
+			task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(generation.CopiesLabel), Value: &confirmed}}}
+			task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
+				ContainerPath: new("files"), Mode: mesos.Volume_RO.Enum(), Source: &mesos.Volume_Source{
+					DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new(mesos.GroupVolumeDriver), Name: new("_shop/a/sub")},
+				},
+			}}}
+			framework := frameworkInfo()
+			framework.Principal = new(acl.BuiltInPrincipal)
+
+			r.launch(framework, task)
+			r.settle()
+			if got := r.states("t"); !slices.Contains(got, want) {
+				t.Errorf("with a confirmed copy of %s, got %v, want %v", confirmed, got, want)
 			}
 		})
 	}

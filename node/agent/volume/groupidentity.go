@@ -48,9 +48,45 @@ func (s *Store) UseGroupVolume(mount string, used bool) error {
 // A volume that it creates is a placeholder, which does not satisfy a service that expects its data.
 func (s *Store) VisitGroupVolume(mount string) error { return s.prepareGroupVolume(mount, false, true) }
 
-func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
+// RequireGroupCopy fails if the node has lost both its record of a group volume and the copy that it has confirmed to the
+// leader. The volume would then look new. With a record, UseGroupVolume and VisitGroupVolume can tell a loss from a deletion.
+func (s *Store) RequireGroupCopy(mount string) error {
+	if err := checkGroupMount(mount); err != nil {
+		return err
+	}
+	at := groupLocation(mount)
+	if _, recorded := s.groupRecord(s.groupKey(at)); recorded {
+		return nil
+	}
+
+	v, err := s.lookupGroupVolume(at)
+	if errors.Is(err, ErrUnknown) || (err == nil && v.CopyID == "") {
+		err = errors.New("this node has had a copy of it, but that is missing")
+	}
+	if err != nil {
+		return s.unavailableGroupVolume(at, err)
+	}
+	return nil
+}
+
+func checkGroupMount(mount string) error {
 	if !filepath.IsLocal(mount) || path.Clean(mount) != mount || !strings.HasPrefix(mount, "_") {
 		return fmt.Errorf("%w: %q is not the name of a group volume", ErrLocation, mount)
+	}
+	return nil
+}
+
+// unavailableGroupVolume adds the remedies to the cause for which a task may not mount a volume.
+func (s *Store) unavailableGroupVolume(at Location, cause error) error {
+	return &generation.GroupVolumeError{Name: path.Join(at.Group, at.Path), Err: fmt.Errorf(
+		"%w. Mount its disk, or restore a backup with `muster volume restore`. To start without its data, run "+
+			"`muster volume accept %s %s`", cause, shellescape.Quote(s.cfg.Node),
+		shellescape.Quote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))}
+}
+
+func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
+	if err := checkGroupMount(mount); err != nil {
+		return err
 	}
 
 	// A reader that overtook a writer would mark the writer's new volume as a placeholder.
@@ -68,10 +104,7 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 		err = nil
 	}
 	if err != nil {
-		return &generation.GroupVolumeError{Name: path.Join(at.Group, at.Path), Err: fmt.Errorf(
-			"%w. Mount its disk, or restore a backup with `muster volume restore`. To start without its data, run "+
-				"`muster volume accept %s %s`", err, shellescape.Quote(s.cfg.Node),
-			shellescape.Quote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))}
+		return s.unavailableGroupVolume(at, err)
 	}
 	if !visit {
 		s.setPlaceholder(at, false)

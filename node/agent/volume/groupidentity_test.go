@@ -36,6 +36,24 @@ func TestReplacementNodeDoesNotCreateUsedGroupVolume(t *testing.T) {
 	must(t, s.UseGroupVolume("_shop/new", false))
 }
 
+func TestConfirmedCopyIsRequiredOnANodeWithoutRecords(t *testing.T) {
+	const mount, id = "_shop/files/sub", "_shop/files#00000000-0000-4000-8000-000000000001"
+	s := newMachine(t).boot()
+	wantError(t, s.RequireGroupCopy(mount), "is missing")
+
+	// No task has written to the copy, so it is a placeholder.
+	_, err := s.AdoptGroupVolume(id, false)
+	must(t, errors.Join(err, s.RequireGroupCopy(mount)))
+	clear(s.records.Groups)
+	must(t, s.RequireGroupCopy(mount))
+
+	dir := filepath.Join(s.GroupDir("/shop"), "files")
+	must(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)))
+	wantError(t, s.RequireGroupCopy(mount), "is missing")
+	_, err = s.Accept(dir)
+	must(t, errors.Join(err, s.RequireGroupCopy(mount)))
+}
+
 func TestGroupVolumeCanBeChangedOnPurpose(t *testing.T) {
 	s := newMachine(t).boot()
 	at, v := groupVolume(t, s, "files")

@@ -134,6 +134,12 @@ func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
 	}
 }
 
+// addCopiesLabel keeps a task from creating a volume that its agent should have.
+func (s *Scheduler) addCopiesLabel(r *run, labels map[string]string, agent string) {
+	homes, _ := s.policy.GroupVolumes.Homes(groupOf(r.Job)) // followVolumes has excluded all agents until they are loaded
+	homes.AddCopiesLabel(labels, r.template.mounts, agent)
+}
+
 // awaitsTracking reports whether the other scheduler has yet to notice one of a job's volumes. A task would
 // otherwise create it before its data has been looked for.
 func (s *Scheduler) awaitsTracking(id string, homes placement.VolumeHomes) bool {

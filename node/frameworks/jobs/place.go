@@ -181,6 +181,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 		if r.template.def.defaultsToBatch() {
 			instance.Labels[tasklabel.CPUClass] = tasklabel.BatchClass
 		}
+		s.addCopiesLabel(r, instance.Labels, offer.Node.Agent)
 		if err := batch.Launch(request, offer, instance); err != nil {
 			s.quarantine(r, err)
 			return true

@@ -7,9 +7,11 @@ import (
 	"path"
 	"reflect"
 	"slices"
+	"strings"
 
 	"muster/node/frameworks/definition"
 	"muster/node/secrets/catalog"
+	"muster/offers/extension/generation"
 	"muster/offers/tenant"
 )
 
@@ -48,7 +50,9 @@ type LiveCopy struct {
 	Node        *Node  // nil if the agent is not in the cluster
 	Wait        string // why no task may start on it, or ""
 	JobsWait    string // why no job may, or ""
+	NewWait     string // why no task may write to it together with new persistent volumes, or ""
 	Drained     bool   // its node is being drained, or has been
+	Exists      bool   // its node has confirmed it, so no task may create it
 }
 
 // JobVolumes describes a job that mounts group volumes. It is never modified.
@@ -214,6 +218,20 @@ func (homes VolumeHomes) HasLeft(mounts []definition.GroupMount, agent string) b
 	return slices.ContainsFunc(mounts, func(m definition.GroupMount) bool { return homes[m.Name].Unused[agent] })
 }
 
+// AddCopiesLabel names the mounted volumes of which an agent has confirmed a copy. The agent may lose a copy, together with
+// its own record of it, before the next confirmation.
+func (homes VolumeHomes) AddCopiesLabel(labels map[string]string, mounts []definition.GroupMount, agent string) {
+	var names []string
+	for _, m := range mounts {
+		if slices.ContainsFunc(homes[m.Name].Copies, func(c LiveCopy) bool { return c.Agent == agent && c.Exists }) {
+			names = append(names, m.Name)
+		}
+	}
+	if len(names) > 0 {
+		labels[generation.CopiesLabel] = strings.Join(names, "\n")
+	}
+}
+
 // Exclusion returns why a user's tracked volumes keep it from starting on a node, or "".
 func (homes VolumeHomes) Exclusion(u VolumeUser, n *Node) string {
 	for _, m := range u.Mounts {
@@ -238,6 +256,8 @@ func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) st
 		switch {
 		case c.Agent == n.Agent && u.IsJob:
 			return cmp.Or(c.Wait, c.JobsWait)
+		case c.Agent == n.Agent && m.Writable && !u.Resident && u.App.IsResident():
+			return cmp.Or(c.Wait, c.NewWait)
 		case c.Agent == n.Agent:
 			return c.Wait
 		case c.Host == n.Host:

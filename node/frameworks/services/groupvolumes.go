@@ -12,7 +12,8 @@ import (
 )
 
 // A node verifies its own group volumes, but a reinstalled machine has no records. The catalog closes that gap: it starts
-// no task on a copy that its node has not confirmed. This file covers the data of which the catalog has no record:
+// no task on a copy that its node has not confirmed, and each launch names the confirmed ones. This file covers the data
+// of which the catalog has no record:
 //
 //   - a mounted directory of volumes, such as ".";
 //   - a volume that 0.7.0 has used, until the catalog reports that its data has left the host.

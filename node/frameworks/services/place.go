@@ -180,6 +180,7 @@ func (p placer) launchOn(r *placement.Request, o *placement.Offer, sl *slot) err
 	}
 	launch := p.nextLaunch(r.App, sl.index, sl.dormant)
 	p.addGroupVolumeLabel(launch.Labels, r.App, o.Node.Host)
+	p.storage.Homes(p.id).AddCopiesLabel(launch.Labels, r.App.GroupMounts(), o.Node.Agent)
 	p.addLayerLabel(launch.Labels, r.App, sl.index, o.Node.Agent)
 	if err := p.batch.Launch(r, o, launch); err != nil {
 		return err
@@ -263,6 +264,7 @@ func (p placer) relaunch(i *Instance) error {
 	}
 	launch := p.nextLaunch(a, i.Index, i)
 	p.addGroupVolumeLabel(launch.Labels, a, o.Node.Host)
+	p.storage.Homes(p.id).AddCopiesLabel(launch.Labels, a.GroupMounts(), o.Node.Agent)
 	p.addLayerLabel(launch.Labels, a, i.Index, o.Node.Agent)
 	refusal, err := p.batch.Relaunch(a, o, launch)
 	switch {

@@ -67,12 +67,24 @@ func (n *node) usesGroupVolume(key string) bool {
 	})
 }
 
+// eraseGroupVolumes loses the directories and the node's records of them, as a reboot without their disk does. The node
+// keeps its agent ID.
+func (n *node) eraseGroupVolumes(step) {
+	for _, p := range slices.Clone(n.processes) {
+		if p.alive() && len(p.groupMounts()) > 0 {
+			p.exit(mesos.TaskState_TASK_FAILED)
+		}
+	}
+	n.groups = newGroupDisk()
+}
+
 // mountGroupVolumes reports whether the node lets a process start, and then checks the data that it finds.
 func (w *world) mountGroupVolumes(p *process) bool {
 	disk := p.node.groups
 	for _, key := range p.groupMounts() {
 		c, recorded := disk.installed[key]
-		expected := generation.ExpectsGroupVolume(p.tasks[0].info, key[strings.Index(key, "/")+1:])
+		info, name := p.tasks[0].info, key[strings.Index(key, "/")+1:]
+		expected := generation.ExpectsGroupVolume(info, name) || generation.ExpectsCopy(info, name)
 		if c == nil && (recorded || expected) || c != nil && c.generation%2 == 0 {
 			return false
 		}

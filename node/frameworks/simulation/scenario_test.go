@@ -181,6 +181,7 @@ var operations = map[string]operation{
 	"partition": {"NODE", onNode(func(n *node, _ step) { n.partition() })},
 	"reboot":    {"NODE", onNode(func(n *node, _ step) { n.reboot() })},
 	"replace":   {"NODE", onNode(func(n *node, _ step) { n.replace() })},
+	"erase":     {"NODE", onNode((*node).eraseGroupVolumes)},
 	"expire":    {"NODE", onNode((*node).expireRecord)},
 	"heal":      {"NODE", onNode(func(n *node, _ step) { n.heal() })},
 

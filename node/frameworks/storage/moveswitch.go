@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/agents"
@@ -47,10 +48,19 @@ func (mv *mover) obstacleToStop(now time.Time, vol *Volume, m *Move, live *Copy)
 	if vol.isDirectory {
 		return mv.obstacleForUsers(vol, m, live)
 	}
-	if live == nil || m.SourceDown {
+	if live == nil || m.SourceDown || vol.restoresSharedVolume(m) {
 		return "" // stopping it makes the service no less available
 	}
 	return vol.owner.ObstacleToStop(now, live.user, m.Secondary.Agent, m.Secondary.Host)
+}
+
+// restoresSharedVolume reports whether a service's move goes with the restore of a group volume that all its instances
+// mount. They all stop for that, and new ones wait for it.
+func (vol *Volume) restoresSharedVolume(m *Move) bool {
+	return slices.ContainsFunc(vol.together(m), func(other *Move) bool {
+		shared := vol.volumes[other.Service]
+		return !other.CopiesInstance() && slices.Contains(vol.trackedVolumes(), shared) && shared.bindsUsers()
+	})
 }
 
 // finish gives a move's index to its secondary copy. No task has the live copy, or its tasks were left behind.

@@ -41,10 +41,16 @@ func (vol *Volume) home(search string) placement.VolumeHome {
 		h.Wait = searchesNodes
 	}
 	for _, live := range vol.liveCopies() {
-		c := placement.LiveCopy{Agent: live.Agent, Host: live.Host, Node: vol.agents.ByID[live.Agent].Node,
-			Wait: vol.MayMount(live.Index).Reason, Drained: vol.agents.ByID[live.Agent].State == agents.Draining}
-		if m := vol.activeMove(live.Index); m != nil && vol.allHaveReached(m, Ready) {
+		c := placement.LiveCopy{
+			Agent: live.Agent, Host: live.Host, Node: vol.agents.ByID[live.Agent].Node, Exists: live.holdsData(),
+			Wait: vol.MayMount(live.Index).Reason, Drained: vol.agents.ByID[live.Agent].State == agents.Draining,
+		}
+		m := vol.activeMove(live.Index)
+		if m != nil && vol.allHaveReached(m, Ready) {
 			c.JobsWait = "is about to be moved or restored"
+		}
+		if m != nil && !m.CopiesInstance() { // the new volumes would keep writes that this one is about to lose
+			c.NewWait = "is being restored"
 		}
 		h.Copies = append(h.Copies, c)
 		if vol.isSwitching(live.Index) {

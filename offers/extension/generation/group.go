@@ -14,9 +14,21 @@ import (
 const GroupLabel = "MUSTER_USED_GROUP_VOLUMES"
 
 // ExpectsGroupVolume reports whether a task's GroupLabel has a name.
-func ExpectsGroupVolume(t *mesos.TaskInfo, name string) bool {
+func ExpectsGroupVolume(t *mesos.TaskInfo, name string) bool { return labelLists(t, GroupLabel, name) }
+
+// CopiesLabel is the task label that lists the group volumes of which the task's node has confirmed a copy, in the form
+// of GroupLabel. Unlike that, it applies to readers and jobs too, and accepts a copy to which no task has written yet.
+const CopiesLabel = "MUSTER_GROUP_VOLUME_COPIES"
+
+// ExpectsCopy reports whether a task's CopiesLabel has the volume that contains a path.
+func ExpectsCopy(t *mesos.TaskInfo, dir string) bool {
+	name, _ := SplitGroupPath(dir)
+	return labelLists(t, CopiesLabel, name)
+}
+
+func labelLists(t *mesos.TaskInfo, key, name string) bool {
 	return slices.ContainsFunc(t.GetLabels().GetLabels(), func(l *mesos.Label) bool {
-		return l.GetKey() == GroupLabel && slices.Contains(strings.Split(l.GetValue(), "\n"), name)
+		return l.GetKey() == key && slices.Contains(strings.Split(l.GetValue(), "\n"), name)
 	})
 }
 
