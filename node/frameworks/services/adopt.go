@@ -72,10 +72,28 @@ func (rec *recoverer) adoptSighting(
 	if !i.Dormant {
 		rec.expectResult(i)
 	}
+	if f.InUse && len(indexes) > sv.Active.Instances && sv.App.Version <= rec.current.Version {
+		sv.resumeGlobalMode()
+		sv.setCount(len(indexes)) // the service was scaled up, and no user has changed it since the recovery
+	}
 	f.Verdict, f.Adopted, f.Unmatched = recovery.Decided, true, sv.Active.IsGlobal()
 	rec.storeSighting(f)
-	if f.InUse && len(indexes) > sv.Active.Instances && sv.App.Version <= rec.current.Version {
-		sv.setCount(len(indexes)) // the service was scaled up, and no user has changed it since the recovery
+}
+
+// resumeGlobalMode gives a stopped global service its mode back. As replicas, its instances could leave the nodes whose
+// data they have.
+func (sv *Service) resumeGlobalMode() {
+	stopped, before := sv.Active, sv.definitionBeforeStop()
+	if stopped.IsGlobal() || stopped.Instances > 0 || !before.IsGlobal() {
+		return
+	}
+
+	resumed := *stopped
+	resumed.Replication = before.Replication
+	resumed.UpgradeStrategy = before.UpgradeStrategy
+	sv.Active = &resumed
+	if sv.App == stopped {
+		sv.App = sv.Active
 	}
 }
 

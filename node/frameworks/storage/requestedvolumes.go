@@ -20,7 +20,7 @@ func (cat *Catalog) checkGroupVolumesMove(r MoveRequest) error {
 	if vol == nil || vol.latest() == nil || len(vol.GroupMounts()) == 0 {
 		return nil
 	}
-	if vol.latest().IsGlobal() {
+	if vol.latest().IsGlobal() || vol.owner.WasGlobal() {
 		return errGlobal(vol, r.Kind)
 	}
 	for _, v := range vol.trackedVolumes() {
