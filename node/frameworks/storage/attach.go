@@ -29,7 +29,7 @@ func (cat *Catalog) needsMove(v VolumeSet) bool {
 	}
 	cat.agents.Refresh()
 	m, known := cat.agents.ByID[v.Agent]
-	return a.Standby != nil && known && !placement.Matcher(a)(m.Node)
+	return known && (m.PoolMismatch(a) != "" || (a.Standby != nil && !placement.Matcher(a)(m.Node)))
 }
 
 // mayBeBlank reports whether neither a task nor a complete pass is known to have written to an orphan. Only its node can
@@ -65,6 +65,10 @@ func (cat *Catalog) AttachVolumes(now time.Time, id string, index int, machines 
 	vol := cat.volumes[chosen.Service]
 	if err := checkAttach(vol, chosen, orphaned, index); err != nil {
 		return err
+	}
+	if why := cat.agents.PoolMismatch(vol.latest(), chosen.Agent); why != "" { // a spare, because an orphan is transferred
+		return invalid("/", "%s cannot start on %s: %s. Return that node to a pool of the service, or first run "+
+			"`muster service move %[1]s --index %[4]d --to NODE`", vol.id, chosen.Host, why, chosen.Index)
 	}
 	vol.acceptAttachment(chosen, index)
 	if cat.recovery != nil && orphaned { // since the state was saved, its copies may have followed other volumes
