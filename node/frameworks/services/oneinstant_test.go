@@ -79,6 +79,31 @@ func TestRecoveryFailsIfNodesReportDifferentInstants(t *testing.T) {
 	}
 }
 
+func TestAutomaticRecoveryFailsIfNodesReportDifferentInstants(t *testing.T) {
+	for gap, want := range map[time.Duration]string{0: storage.Switched, time.Second: storage.Failed} {
+		w := newWriteSetWorld(t)
+		w.finishPasses(w.passes...)
+		w.cluster.Replacement = func(agent, _ string) (string, bool) {
+			if agent != "agent-a" {
+				return "", false
+			}
+			return "agent-d", true
+		}
+		w.cluster.Unoffered = func() []placement.Machine { return w.machines("b", "c", "d") }
+		w.steps("nodes b c d", "wait 4s", "wait 4s")
+		w.arrange(nil)
+
+		for n, m := range w.s.Storage().Moves() {
+			settled := storage.Transfer{BackupTime: w.now.Add(time.Duration(n) * gap)}
+			report := storage.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: storage.Copied, Transfer: settled}
+			w.must(w.s.Storage().ReportMove(w.now, report))
+		}
+		if moves := w.s.Storage().Moves(); len(moves) != 2 || moves[0].Phase != want || moves[1].Phase != want {
+			t.Errorf("with copies %s apart, got the moves %+v, want two in the phase %s", gap, moves, want)
+		}
+	}
+}
+
 func TestCopyOfAWriteSetGetsNoPassAlone(t *testing.T) {
 	w := newWriteSetWorld(t)
 	w.finishPasses(w.passes...)

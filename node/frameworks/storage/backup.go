@@ -75,7 +75,7 @@ func (bs *backupSchedule) statusAt(service string, index int) (status BackupStat
 // status also reports whether an instance, which may be nil, has scheduled backups.
 func (bs *backupSchedule) status(vol *Volume, live *Copy) (status BackupStatus, scheduled bool) {
 	r := bs.records[vol.id]
-	if r == nil || !vol.hasBackups() || live == nil || (!live.IsLost() && live.isSpare()) || vol.displaced(live) {
+	if r == nil || !vol.hasBackups() || live == nil || (!live.IsLost() && !vol.isBackedUp(live)) || vol.displaced(live) {
 		return status, false
 	}
 	status = BackupStatus{VolumeSet: volumeSetOf(live), Backup: *vol.latest().Backup, Next: r.next}
@@ -271,7 +271,7 @@ func (vol *Volume) backedUpIndexes() map[int]bool {
 	indexes := map[int]bool{}
 	for c := range vol.live.Of {
 		if !c.IsProvisional() && !c.isOnlyInBackups() {
-			indexes[c.Index] = indexes[c.Index] || (!c.isSpare() && !c.IsLost())
+			indexes[c.Index] = indexes[c.Index] || (!c.IsLost() && vol.isBackedUp(c))
 		}
 	}
 	return indexes

@@ -34,7 +34,7 @@ func (vol *Volume) recoverLostCopies() {
 			choose = vol.mover.chooseTargetForCopy
 		}
 		if target, err := choose(vol.now, vol, live.Index, r, vol.agents.RecentMachines(vol.now)); err == nil {
-			vol.mover.create(vol.now, vol, live.Index, r, target)
+			vol.mover.createAutomatic(vol.now, vol, live.Index, r, target)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (cat *core) successorOf(c *Copy) string {
 
 // IsProtected reports whether the volume has or wants backups or standby copies.
 func (vol *Volume) IsProtected() bool {
-	return vol.hasBackups() || vol.wantsStandby() || len(vol.passive) > 0
+	return vol.isCaptured() || len(vol.passive) > 0
 }
 
 // hasAwaitedCopies reports whether an index of a global service may be waiting for the replacement of its machine.
@@ -147,7 +147,7 @@ func (vol *Volume) RestoreLost(now time.Time, i *instance.Instance, o *placement
 	if !possible || vol.mover.checkUnread(r.from.Instance) != nil {
 		return
 	}
-	if m := vol.mover.create(now, vol, i.Index, r, *o.Node); !m.InPlace() {
+	if m := vol.mover.createAutomatic(now, vol, i.Index, r, *o.Node); !m.InPlace() {
 		vol.mover.reserveSecondary(now, vol, m, b)
 	}
 }

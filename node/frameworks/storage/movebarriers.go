@@ -66,6 +66,10 @@ func (mv *mover) firstObstacleToStop(now time.Time, moves []*Move) string {
 		if m.Phase != Ready {
 			continue
 		}
+		if name := mv.awaitedMember(m); name != "" {
+			mv.recheckSoon(now, m)
+			return name + " has the same writer, and its recovery has not begun"
+		}
 		vol := mv.volumes[m.Service]
 		if why := mv.obstacleToStop(now, vol, m, vol.liveAt(m.Index)); why != "" {
 			return why

@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/storage/protection"
 	"muster/node/volumes/backups"
 )
@@ -32,12 +34,13 @@ func (r MoveRequest) affectedVolumes(requested []volumeRef) []volumeRef {
 	return all
 }
 
-// protectedSet is protectedWith for an index that may have no live copy, or a spare one that no writer uses.
+// protectedSet is protectedWith for an index that may have no live copy, or a spare one that no writer would use.
 func (v volumeRef) protectedSet() []volumeRef {
-	if v.live() == nil || v.live().isSpare() {
+	live := v.live()
+	if live == nil || !(volumeUser{service: v.vol}).writesTo(live, live.Host) {
 		return nil
 	}
-	return v.vol.protectedWith(v.live())
+	return v.vol.protectedWith(live)
 }
 
 // hasFailed reports whether a live copy is lost, or its node has not confirmed it for this request.
@@ -71,9 +74,6 @@ func (bs *backupSchedule) checkOneInstant(vol *Volume, live *Copy, policy protec
 
 	name := volumeRef{vol, live.Index}.name()
 	for _, v := range set {
-		if v.vol.activeMove(v.index) != nil { // an automatic recovery starts its moves one by one
-			continue
-		}
 		other, found := bs.newestData(v.vol, v.live(), policy)
 		if !found && !v.live().IsLost() {
 			return invalid("/service", "%s has no complete copy, but has the same writer as %s: wait for %s. If that node "+
@@ -87,6 +87,45 @@ func (bs *backupSchedule) checkOneInstant(vol *Volume, live *Copy, policy protec
 		}
 	}
 	return nil
+}
+
+// createAutomatic starts the recovery of a lost copy without a user. Each member of a write set finds its target by
+// itself, so its move joins those of the others, and they pass the barriers and their checks together.
+func (mv *mover) createAutomatic(now time.Time, vol *Volume, index int, r MoveRequest, target placement.Node) *Move {
+	m := mv.create(now, vol, index, r, target)
+	set := volumeRef{vol, index}.protectedSet()
+	if set == nil {
+		return m
+	}
+
+	for _, v := range set {
+		if other := v.vol.activeMove(v.index); other != nil && other.Kind != Relocation && !other.HasReached(Stopping) {
+			m.Together = cmp.Or(m.Together, other.Together)
+		}
+	}
+	m.Together = cmp.Or(m.Together, m.ID)
+	mv.store(m)
+	return m
+}
+
+// awaitedMember names a member of a move's write set whose automatic recovery has yet to join it, or returns "".
+func (mv *mover) awaitedMember(m *Move) string {
+	if m.Together == "" || m.Kind == Relocation {
+		return ""
+	}
+	for _, v := range (volumeRef{mv.volumes[m.Service], m.Index}).protectedSet() {
+		live := v.live()
+		if live.isSpare() && !v.vol.latest().IsGlobal() { // it is recovered when its service starts
+			continue
+		}
+		if !v.vol.restoresAutomatically(live, mv.successorOf(live) != "") {
+			continue
+		}
+		if _, possible := mv.backups.recoveryRequest(v.vol, live); possible {
+			return v.name()
+		}
+	}
+	return ""
 }
 
 // describeData describes a result of newestData.
@@ -108,7 +147,7 @@ func checkRevertsWriteSet(vol *Volume, m *Move, reverted []*Move) error {
 	if live == nil || m.Secondary == nil {
 		return nil
 	}
-	for _, v := range vol.resumedWith(live) {
+	for _, v := range vol.writtenWith(live) {
 		isOwn := func(o *Move) bool { return o.Service == v.vol.id && o.Index == v.index }
 		if !v.live().IsProvisional() && !slices.ContainsFunc(reverted, isOwn) {
 			return invalid("/service", "%s has the same writer as %s, but would keep its current data, which can corrupt a "+

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"path"
 	"slices"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // This file finds the volumes that a restore has to replace together, and those that it leaves as they are. Unlike
-// writesets.go, it includes the volumes of stopped services and lost nodes.
+// writesets.go, it includes the volumes that a writer has on other nodes.
 
 // RestorePart is one of the volumes that a restore replaces together.
 type RestorePart struct {
@@ -62,8 +63,8 @@ func (v volumeRef) withCommonWriter() (found []volumeRef) {
 			continue
 		}
 		for _, live := range u.service.liveCopies() {
-			inUse := !live.isSpare() || u.wouldResumeOn(live, own.Host)
-			if u.service.liveAt(live.Index) == live && inUse && (v.vol.bindsUsers() || live.Host == own.Host) {
+			isBound := v.vol.bindsUsers() || live.Host == own.Host
+			if u.service.liveAt(live.Index) == live && u.writesTo(live, own.Host) && isBound {
 				found = append(found, volumeRef{u.service, live.Index})
 			}
 		}
@@ -71,14 +72,21 @@ func (v volumeRef) withCommonWriter() (found []volumeRef) {
 	return found
 }
 
-// wouldResumeOn reports whether a service is stopped, which makes all its volumes spare, and would use one of them with
-// a group volume on a host. It prefers those that are already there.
-func (u volumeUser) wouldResumeOn(spare *Copy, host string) bool {
-	if u.isActive() || spare.isDisplaced() {
+// writesTo reports whether a user writes to one of its live copies together with a group volume on a host, or will when it
+// starts on a spare again. A global service does that when a node returns, and any other when it is scaled up. A stopped
+// service prefers the spares that are already on the host.
+func (u volumeUser) writesTo(c *Copy, host string) bool {
+	switch {
+	case !c.isSpare():
+		return true
+	case c.isDisplaced() || u.service.latest() == nil:
 		return false
+	case u.service.latest().IsGlobal():
+		inUse := func(other *Copy) bool { return !other.isSpare() }
+		return !u.service.displaced(c) && !slices.ContainsFunc(u.service.live.OnAgent[c.Agent], inUse)
 	}
 	isLocal := func(live *Copy) bool { return live.Host == host && !live.isDisplaced() }
-	return isLocal(spare) || !slices.ContainsFunc(u.service.liveCopies(), isLocal)
+	return isLocal(c) || (!u.isActive() && !slices.ContainsFunc(u.service.liveCopies(), isLocal))
 }
 
 // writersAt returns the services and jobs that write to the volumes with an ID. A copy, which may be nil, limits them
@@ -112,6 +120,8 @@ func (u volumeUser) isActive() bool {
 // Omission describes the volumes that keep their data in a restore, although their writers use restored ones too.
 type Omission struct {
 	Volumes []string // their names, sorted
+	// Instances has those among them that are further instances of a restored service.
+	Instances []RestorePart
 	// AtRisk has the IDs of the services that the restore would start on both restored data and other data of a
 	// volume with standby copies or backups. That includes a lost volume, which a second request would restore.
 	AtRisk []string
@@ -137,7 +147,32 @@ func (cat *Catalog) RestoreOmission(r MoveRequest) (Omission, error) {
 		ids = append(ids, v.vol.id)
 		writers = append(writers, cat.writersAt(v.vol.id, v.live())...)
 	}
-	return cat.omissionOf(ids, writers), nil
+	o := cat.omissionOf(ids, writers)
+	o.addInstances(restored)
+	return o, nil
+}
+
+// addInstances adds the other instances of restored services that write to a restored group volume.
+func (o *Omission) addInstances(restored []volumeRef) {
+	for _, v := range restored {
+		for _, other := range v.withCommonWriter() {
+			part := RestorePart{Service: other.vol.id, Index: other.index}
+			isSameService := func(r volumeRef) bool { return r.vol == other.vol }
+			if other.vol.group != nil || other.live().IsProvisional() || slices.Contains(restored, other) ||
+				!slices.ContainsFunc(restored, isSameService) || slices.Contains(o.Instances, part) {
+				continue
+			}
+
+			o.Instances = append(o.Instances, part)
+			o.Volumes = append(o.Volumes, fmt.Sprintf("instance %d of %s", part.Index, part.Service))
+			if other.vol.isCaptured() && (volumeUser{service: other.vol}).isActive() {
+				o.AtRisk = append(o.AtRisk, part.Service)
+			}
+		}
+	}
+	slices.Sort(o.Volumes)
+	slices.Sort(o.AtRisk)
+	o.AtRisk = slices.Compact(o.AtRisk)
 }
 
 // OtherVolumesOfWriters returns the names of the other volumes of a group volume's writers. It need not be tracked.
@@ -152,7 +187,7 @@ func (cat *Catalog) omissionOf(restored []string, writers []volumeUser) (o Omiss
 				continue
 			}
 			o.Volumes = append(o.Volumes, cat.PlainNames(id))
-			if vol := cat.volumes[id]; vol != nil && (vol.hasBackups() || vol.wantsStandby()) && u.isActive() {
+			if vol := cat.volumes[id]; vol != nil && vol.isCaptured() && u.isActive() {
 				o.AtRisk = append(o.AtRisk, u.service.id)
 			}
 		}

@@ -155,7 +155,7 @@ func (sb *standbys) reconcile(vol *Volume) {
 		following, obsolete := chooseStandbys(copies, fit)
 		sb.setFollowing(copies, following)
 		sb.remove(vol, obsolete...)
-		if !live.isSpare() && (len(following) == 0 || fit(following[0]) < Good) {
+		if (len(following) == 0 || fit(following[0]) < Good) && vol.needsStandby(live) {
 			lacking = append(lacking, live)
 		}
 	}

@@ -13,10 +13,10 @@ func TestStoppedWriterResumesOnTheSpareNextToItsGroupVolume(t *testing.T) {
 	remote := addCopy(u.service, 1, "b", liveConfirmed)
 	local.user.Spare = true
 	remote.user.Spare = true
-	if !u.wouldResumeOn(local, "a") || u.wouldResumeOn(remote, "a") {
+	if !u.writesTo(local, "a") || u.writesTo(remote, "a") {
 		t.Error("want only the spare on the group volume's node")
 	}
-	if !u.wouldResumeOn(remote, "c") {
+	if !u.writesTo(remote, "c") {
 		t.Error("a writer whose volumes are all elsewhere is omitted")
 	}
 }

@@ -11,19 +11,9 @@ import (
 // The volumes on a node that are connected by common writers are a write set. A database cannot start on a log and data
 // files of different instants, so a write set is copied, backed up and recovered as one.
 
-// writtenWith returns the write set of an instance's volumes, sorted, or nil if it has no other member.
+// writtenWith returns the write set of an instance's volumes, sorted, or nil if it has no other member. It includes the
+// spare volumes on which a writer would start again.
 func (vol *Volume) writtenWith(live *Copy) []volumeRef {
-	return vol.connectedByWriters(live, func(_ volumeUser, c *Copy) bool { return !c.isSpare() })
-}
-
-// resumedWith is like writtenWith, but includes the spare volumes on which a stopped writer would start again.
-func (vol *Volume) resumedWith(live *Copy) []volumeRef {
-	return vol.connectedByWriters(live, func(u volumeUser, c *Copy) bool {
-		return !c.isSpare() || u.wouldResumeOn(c, live.Host)
-	})
-}
-
-func (vol *Volume) connectedByWriters(live *Copy, writesTo func(volumeUser, *Copy) bool) []volumeRef {
 	if (vol.group == nil && len(vol.GroupMounts()) == 0) || vol.liveAt(live.Index) != live {
 		return nil
 	}
@@ -32,7 +22,7 @@ func (vol *Volume) connectedByWriters(live *Copy, writesTo func(volumeUser, *Cop
 		for _, other := range others {
 			for _, o := range other.live.OnAgent[live.Agent] {
 				v := volumeRef{other, o.Index}
-				if other.latest() != nil && v.live() == o && writesTo(u, o) && !slices.Contains(set, v) {
+				if other.latest() != nil && v.live() == o && u.writesTo(o, live.Host) && !slices.Contains(set, v) {
 					set = append(set, v)
 				}
 			}
@@ -56,22 +46,32 @@ func (vol *Volume) connectedByWriters(live *Copy, writesTo func(volumeUser, *Cop
 // protectedWith returns the members of a write set that have data, and standby copies or backups. It returns nil if
 // there are fewer than two.
 func (vol *Volume) protectedWith(live *Copy) []volumeRef {
-	return vol.protectedAmong(vol.writtenWith(live), live)
-}
-
-// passedWith is protectedWith for passes, which keep the copies of a stopped writer at one instant too.
-func (vol *Volume) passedWith(live *Copy) []volumeRef {
-	return vol.protectedAmong(vol.resumedWith(live), live)
-}
-
-func (vol *Volume) protectedAmong(set []volumeRef, live *Copy) []volumeRef {
-	set = slices.DeleteFunc(set, func(v volumeRef) bool {
-		return v.live().IsProvisional() || (!v.vol.wantsStandby() && !v.vol.hasBackups())
+	set := slices.DeleteFunc(vol.writtenWith(live), func(v volumeRef) bool {
+		return v.live().IsProvisional() || !v.vol.isCaptured()
 	})
 	if len(set) < 2 || !slices.Contains(set, volumeRef{vol, live.Index}) {
 		return nil
 	}
 	return set
+}
+
+// isCaptured reports whether the definition asks for standby copies or backups.
+func (vol *Volume) isCaptured() bool { return vol.wantsStandby() || vol.hasBackups() }
+
+// needsStandby reports whether a live copy gets a new standby copy. A spare does only as a member of a write set.
+func (vol *Volume) needsStandby(live *Copy) bool {
+	return !live.isSpare() || volumeRef{vol, live.Index}.protectedSet() != nil
+}
+
+// isBackedUp reports whether a schedule covers a live copy. It covers a spare only together with a group volume, whose
+// backups could otherwise not be restored with it.
+func (vol *Volume) isBackedUp(live *Copy) bool {
+	if !live.isSpare() {
+		return true
+	}
+	return slices.ContainsFunc(volumeRef{vol, live.Index}.protectedSet(), func(v volumeRef) bool {
+		return v.vol.group != nil && v.vol.hasBackups() && sameSchedule(v.vol.latest().Backup, vol.latest().Backup)
+	})
 }
 
 // standbys returns the copies that follow the volumes, by ID.
@@ -96,7 +96,7 @@ func (cat *Catalog) PassSet(id string) (set []protection.Pass) {
 	if own == nil || vol.sourceOf(own) == nil {
 		return nil
 	}
-	for _, v := range vol.passedWith(vol.sourceOf(own)) {
+	for _, v := range vol.protectedWith(vol.sourceOf(own)) {
 		if c, mayWrite := v.counterpartOf(own); mayWrite {
 			set = append(set, protection.Pass{Source: v.live().Reservation(), Copy: c.Reservation(), Last: c.Time})
 		}
@@ -134,7 +134,7 @@ func (vol *Volume) awaitsSet(own, live *Copy) bool {
 	if vol.volumeIndex.jobsVersion == 0 { // a job may connect further volumes
 		return true
 	}
-	return slices.ContainsFunc(vol.passedWith(live), func(v volumeRef) bool {
+	return slices.ContainsFunc(vol.protectedWith(live), func(v volumeRef) bool {
 		c, mayWrite := v.counterpartOf(own)
 		return c != nil && !mayWrite && c.Time.Equal(own.Time)
 	})
@@ -230,7 +230,7 @@ func (cat *Catalog) RestoredWith(service string, index int) []BackupStatus {
 }
 
 // restoredTogether returns the volumes on an instance's backup schedule whose restores were started with its own. They
-// include those of stopped services, which are in no write set.
+// include those on other nodes, which are in other write sets.
 func (cat *Catalog) restoredTogether(service string, index int) (set []BackupStatus) {
 	own := cat.volumes[service]
 	if own == nil || !own.hasBackups() || own.activeMove(index) == nil {

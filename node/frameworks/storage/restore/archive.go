@@ -90,7 +90,10 @@ func (p planner) planWholeArchive(m Manifest, required restoreSet) (Decision, er
 	if err != nil {
 		return Decision{}, err
 	}
-	isOmitted := func(v restoredVolume) bool { return slices.Contains(omitted.Volumes, v.name) }
+	isOmitted := func(v restoredVolume) bool {
+		instance := storage.RestorePart{Service: v.Service, Index: v.Index}
+		return slices.Contains(omitted.Volumes, v.name) || slices.Contains(omitted.Instances, instance)
+	}
 	if len(omitted.AtRisk) > 0 && slices.ContainsFunc(required, isOmitted) {
 		return Decision{}, errIncompleteArchive(p.Service, omitted, false)
 	}
