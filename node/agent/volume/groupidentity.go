@@ -49,7 +49,7 @@ func (s *Store) UseGroupVolume(mount string, used bool) error {
 func (s *Store) VisitGroupVolume(mount string) error { return s.prepareGroupVolume(mount, false, true) }
 
 // RequireGroupCopy fails if the node has lost both its record of a group volume and the copy that it has confirmed to the
-// leader. The volume would then look new. With a record, UseGroupVolume and VisitGroupVolume can tell a loss from a deletion.
+// leader. The volume would then look new. With a record, prepareGroupVolume can tell a loss from a deletion.
 func (s *Store) RequireGroupCopy(mount string) error {
 	if err := checkGroupMount(mount); err != nil {
 		return err
