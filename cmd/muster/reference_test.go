@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
 )
 
 var update = flag.Bool("update", false, "regenerate deploy/docs/reference/cli")
@@ -126,6 +128,7 @@ func commandSection(c *cobra.Command) string {
 	}
 
 	block("Examples:\n\n", "sh", strings.ReplaceAll("\n"+c.Example, "\n  ", "\n")[1:])
+	output.ShortenSwitches(c.LocalFlags(), c.InheritedFlags())
 	block("Flags:\n\n", "text", c.LocalFlags().FlagUsagesWrapped(optionsWidth))
 	block("Inherited flags:\n\n", "text", c.InheritedFlags().FlagUsagesWrapped(optionsWidth))
 	return text.String()

@@ -19,6 +19,7 @@ import (
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/kubernetes"
 	"muster/cmd/muster/network"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/profiles"
 	"muster/cmd/muster/proxy"
 	"muster/cmd/muster/remote"
@@ -87,6 +88,12 @@ The manual begins at deploy/docs/README.md, in muster's source tree and in its d
 		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
 	})
 	c.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+
+	standardUsage := c.UsageFunc()
+	c.SetUsageFunc(func(c *cobra.Command) error {
+		output.ShortenSwitches(c.LocalFlags(), c.InheritedFlags())
+		return standardUsage(c)
+	})
 	return c
 }
 

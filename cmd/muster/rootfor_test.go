@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestCommandsThatAreBuiltAloneAreTheSame(t *testing.T) {
 	for _, path := range [][]string{{"run"}, {"daemon"}, {"version"}} {
@@ -11,6 +14,14 @@ func TestCommandsThatAreBuiltAloneAreTheSame(t *testing.T) {
 		}
 		if n := len(alone.Commands()); n != 1 {
 			t.Errorf("%v: %d commands were built, want 1", path, n)
+		}
+	}
+}
+
+func TestHelpShowsSwitchesWithoutValues(t *testing.T) {
+	for _, c := range visibleCommands(fullRoot()) {
+		if usage := c.UsageString(); strings.Contains(usage, "[=true") {
+			t.Fatalf("%s has the usage:\n%s", c.CommandPath(), usage)
 		}
 	}
 }

@@ -67,6 +67,7 @@ func FlagName(key string) string { return strings.ReplaceAll(key, "_", "-") }
 
 // usage prints the usage of c, with settings grouped by section and other flags last.
 func usage(c *cobra.Command) error {
+	output.ShortenSwitches(c.Flags())
 	out := c.OutOrStderr()
 	fmt.Fprintf(out, "Usage:\n  %s\n", c.UseLine())
 	var part *pflag.FlagSet
