@@ -123,6 +123,8 @@ func (cat *Catalog) WhyObsolete(h recovery.HeldOperation) string {
 		return "the copy must be chosen again"
 	case h.Kind == Restore && r.move.Archive == "":
 		return "the upload must be repeated"
+	case h.Kind != Relocation && cat.WriterVolumeIDs(h.Target) != nil: // each move of a set is held by itself
+		return "its writer has other volumes, which only a new request replaces at the same instant"
 	default:
 		if live := cat.volumes[h.Target].liveAt(r.move.Index); live != nil && live.id != r.move.Source {
 			return "the instance has since switched to other volumes, on " + live.Host
