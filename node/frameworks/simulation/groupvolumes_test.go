@@ -31,7 +31,7 @@ type groupLine struct {
 	waived  uint64 // the processes launched before this have been given up
 	free    bool   // the next process may find any data
 	forked  bool   // the data has two branches, between which only a user can choose
-	hidden  bool   // a rewound leader no longer waits for the machine, which has not registered yet
+	hidden  bool   // the recovered leader does not wait for the machine, which has not registered yet
 
 	splitSince time.Time // see checkSplits
 	splitTerm  uint64

@@ -107,12 +107,12 @@ func (w *world) resolve(now time.Time, d recovery.Difference, confirm bool) {
 	case recovery.HeldDeletion:
 		w.allowDeletion(func(v storage.VolumeSet) bool { return confirm && named(v.Service) })
 	case recovery.AwaitedNode:
-		w.forkUnreportedGroupVolumes()
+		w.hideUnreportedGroupVolumes()
 		for _, l := range w.oracle.lines {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
 	case recovery.Conflict, recovery.MissingVolume, recovery.UnknownService, storage.Revert:
-		w.recordConsent(true, nil) // the report shows each copy, and the user decides about each
+		w.recordConsent(d.Kind != storage.Revert, nil) // the report shows each copy, and the user decides about each
 		if slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), namesGroupVolume) {
 			w.forkGroupVolumes()
 		}

@@ -182,8 +182,8 @@ func (w *world) groupLineKey(key, host string) string {
 	return key
 }
 
-// waiveUnknownGroupVolumes exempts the data that no recovered leader can know of. It is called after a recovery,
-// and when a node is declared gone during one.
+// waiveUnknownGroupVolumes exempts the data that no recovered leader can know of, until its machine registers. It is
+// called after a recovery, and when a node is declared gone during one.
 func (w *world) waiveUnknownGroupVolumes() {
 	for _, l := range w.groupLines {
 		isKnown := func(a *registry.Agent) bool {
@@ -195,15 +195,15 @@ func (w *world) waiveUnknownGroupVolumes() {
 				w.groupLines[w.groupLineKey(keyOf(v.Volumes[0].ID), v.Host)] == l
 		})
 		if l.head != 0 && !isRecorded && (!exists || !slices.ContainsFunc(w.registry.Agents(), isKnown)) {
-			l.forked = true
+			l.hidden = true
 		}
 	}
 }
 
-// forkUnreportedGroupVolumes records that a user continues without the nodes that have not reported since a recovery.
-func (w *world) forkUnreportedGroupVolumes() {
+// hideUnreportedGroupVolumes records that a user continues without the nodes that have not reported since a recovery.
+func (w *world) hideUnreportedGroupVolumes() {
 	for _, l := range w.groupLines {
-		l.forked = l.forked || (l.head != 0 && w.reported[l.machine] == nil)
+		l.hidden = l.hidden || (l.head != 0 && w.reported[l.machine] == nil)
 	}
 }
 
@@ -238,10 +238,13 @@ func (w *world) awaitsFile(service string) bool {
 	})
 }
 
-// separatedVolumes returns two live volumes that a service needs on one node, if they are on different ones. A request
-// for a single volume can cause that. The second is a group volume.
+// separatedVolumes returns two live volumes that a service needs on one node, if they are on different ones. Only a user's
+// choice of a single volume, or a restored snapshot, may cause that. The second is a group volume.
 func (w *world) separatedVolumes(service string) []storage.VolumeSet {
 	if w.oracle == nil || w.hasDataPerNode() {
+		return nil
+	}
+	if !w.oracle.restored && w.oracle.consentOf(service).since == 0 {
 		return nil
 	}
 	ids := w.volumeIDsOf(service)

@@ -76,15 +76,15 @@ func (w *world) isListed(v *volume) bool {
 	})
 }
 
-// checkPass is called before a pass replaces the data of a standby copy. mountGroupVolumes checks the group volumes.
+// checkPass is called before a pass replaces the data of a standby copy.
 func (w *world) checkPass(target *volume, from *capture) {
-	if target.role == "" {
-		return
-	}
-	source := &volume{instance: from.source.instance, content: from.content}
-	w.logf("pass from %s to %s with %v", source.instance, target.instance, source.content)
+	source := &volume{content: from.content}
+	w.logf("pass from %s to %s with %v", from.source.id, target.id, source.content)
 	if !source.continues(target) {
-		w.fail("copy-overwritten", "%s loses write %d in a pass from %s", target.instance, target.lastWrite(), source.instance)
+		w.fail("copy-overwritten", "%s loses write %d in a pass from %s", target.id, target.lastWrite(), from.source.id)
+	}
+	if target.role == "" { // checkGroupErasure covers the deletion of these
+		return
 	}
 	if target.standby == nil {
 		target.standby, w.copies = &copyState{}, append(w.copies, target)
