@@ -11,8 +11,7 @@ import (
 func (vol *Volume) recoverLostCopies() {
 	for _, live := range vol.liveCopies() {
 		successor, heir := vol.successorOf(live), vol.heirOf(live)
-		if !live.IsLost() || !vol.restoresAutomatically(live, successor != "") ||
-			vol.doubtAbout(live.Index) != "" {
+		if !live.IsLost() || !vol.restoresAutomatically(live, successor != "") || vol.isSetInDoubt(live.Index) {
 			continue
 		}
 		if live.isOnlyInBackups() && vol.mayBeUnrecorded() {

@@ -122,7 +122,7 @@ func (vol *Volume) restoresOnLoss() bool {
 // RestoresByItself reports whether a lost instance's data should be restored without a user, on a node that has replaced
 // its machine or on any other.
 func (vol *Volume) RestoresByItself(i *instance.Instance, onReplacement bool) bool {
-	return vol.restoresAutomatically(vol.CopyOf(i), onReplacement) && vol.doubtAbout(i.Index) == ""
+	return vol.restoresAutomatically(vol.CopyOf(i), onReplacement) && !vol.isSetInDoubt(i.Index)
 }
 
 // RestoreRequest returns the request for the node on which a lost instance of a replicated service is restored.

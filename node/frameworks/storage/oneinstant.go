@@ -89,6 +89,13 @@ func (bs *backupSchedule) checkOneInstant(vol *Volume, live *Copy, policy protec
 	return nil
 }
 
+// isSetInDoubt reports whether an index, or a member of its write set, may have newer data than the records know of.
+func (vol *Volume) isSetInDoubt(index int) bool {
+	inDoubt := func(v volumeRef) bool { return v.vol.doubtAbout(v.index) != "" }
+	own := volumeRef{vol, index}
+	return inDoubt(own) || slices.ContainsFunc(own.protectedSet(), inDoubt)
+}
+
 // createAutomatic starts the recovery of a lost copy without a user. Each member of a write set finds its target by
 // itself, so its move joins those of the others, and they pass the barriers and their checks together.
 func (mv *mover) createAutomatic(now time.Time, vol *Volume, index int, r MoveRequest, target placement.Node) *Move {
