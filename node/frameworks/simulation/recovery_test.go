@@ -137,7 +137,7 @@ func (w *world) finishData() {
 			return pending
 		}
 		if all := w.scheduler().Differences(w.machines()); slices.ContainsFunc(all, recovery.Difference.Open) {
-			d := all[slices.IndexFunc(all, recovery.Difference.Open)]
+			d := w.nextDifference(all)
 			if d.Kind == recovery.HeldWipe { // there may be too many to discard one in each round
 				w.resolveDifferences(step{op: "discard", args: []string{d.Kind}})
 			} else if d.Confirm == "" && d.Discard == "" {
@@ -169,6 +169,14 @@ func (w *world) finishData() {
 		w.logf("> everything is deleted")
 		w.await("cleanup", w.deleteAllData)
 	}
+}
+
+// nextDifference returns the first open difference that offers a choice or a command. The remedy of any other is to wait,
+// or to resolve those first.
+func (w *world) nextDifference(all []recovery.Difference) recovery.Difference {
+	open := slices.DeleteFunc(all, func(d recovery.Difference) bool { return !d.Open() })
+	hasAction := func(d recovery.Difference) bool { return d.Confirm != "" || d.Discard != "" || len(w.namedCopies(d)) > 0 }
+	return open[max(slices.IndexFunc(open, hasAction), 0)]
 }
 
 func (w *world) tearDownOtherFrameworks() {
