@@ -175,7 +175,9 @@ func (w *world) finishData() {
 // or to resolve those first.
 func (w *world) nextDifference(all []recovery.Difference) recovery.Difference {
 	open := slices.DeleteFunc(all, func(d recovery.Difference) bool { return !d.Open() })
-	hasAction := func(d recovery.Difference) bool { return d.Confirm != "" || d.Discard != "" || len(w.namedCopies(d)) > 0 }
+	hasAction := func(d recovery.Difference) bool {
+		return d.Confirm != "" || d.Discard != "" || len(w.namedCopies(d)) > 0
+	}
 	return open[max(slices.IndexFunc(open, hasAction), 0)]
 }
 
