@@ -3,10 +3,10 @@ package compose
 import (
 	"archive/tar"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -32,11 +32,7 @@ func postgresImage(t *testing.T) string {
 	for _, p := range strings.Fields("bin/postgres bin/initdb bin/psql bin/pg_isready lib/plpgsql.so lib/dict_snowball.so") {
 		paths = append(paths, filepath.Join(home, p))
 	}
-	linked, err := exec.Command("ldd", paths...).Output()
-	e2e.NoError(t, err)
-	for _, library := range regexp.MustCompile(`(/\S+) \(0x`).FindAllStringSubmatch(string(linked), -1) {
-		paths = append(paths, library[1])
-	}
+	sources := e2e.SharedLibraries(t, paths...)
 	share := strings.Replace(home, "/lib/", "/share/", 1)
 	e2e.NoError(t, filepath.WalkDir(share, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
@@ -46,16 +42,17 @@ func postgresImage(t *testing.T) string {
 	}))
 	busybox, err := exec.LookPath("busybox")
 	e2e.NoError(t, err)
-	paths = append(paths, busybox)
-	slices.Sort(paths)
+	for _, path := range append(paths, busybox) {
+		sources[path] = path
+	}
 
 	files := []registry.File{
 		{Name: "data", Type: tar.TypeDir, Mode: 0o700, UID: 70, GID: 70},
 		{Name: "wal", Type: tar.TypeDir, Mode: 0o700, UID: 70, GID: 70},
 		{Name: "etc/passwd", Body: "root:x:0:0::/:/bin/sh\npostgres:x:70:70::/data:/bin/sh\n"},
 	}
-	for _, path := range slices.Compact(paths) {
-		body, err := os.ReadFile(path)
+	for _, path := range slices.Sorted(maps.Keys(sources)) {
+		body, err := os.ReadFile(sources[path])
 		e2e.NoError(t, err)
 		files = append(files, registry.File{Name: path[1:], Body: string(body)})
 	}

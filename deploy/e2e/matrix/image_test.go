@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -69,11 +68,7 @@ func programFiles(t *testing.T, programs ...string) (files []registry.File) {
 		e2e.NoError(t, err)
 		sources["/bin/"+program] = path
 	}
-	linked, err := exec.Command("ldd", slices.Collect(maps.Values(sources))...).Output()
-	e2e.NoError(t, err)
-	for _, library := range regexp.MustCompile(`(/\S+) \(0x`).FindAllStringSubmatch(string(linked), -1) {
-		sources[library[1]] = library[1]
-	}
+	maps.Copy(sources, e2e.SharedLibraries(t, slices.Collect(maps.Values(sources))...))
 	for target, source := range sources {
 		files = append(files, imageFile(t, target, source))
 	}
