@@ -46,6 +46,16 @@ func (cat *core) heirOf(c *Copy) string {
 	return strings.Join(cat.agents.Named(c.Host), "")
 }
 
+// isMissingOnHeir reports whether the node that has taken the name of a live directory's node lacks it. A machine that is
+// replaced during maintenance has no agent left that an operator could declare gone.
+func (vol *Volume) isMissingOnHeir(live *Copy) bool {
+	if vol.group == nil || vol.heirOf(live) == "" {
+		return false
+	}
+	a := vol.group.arrangements[live.ID()]
+	return a != nil && a.missing
+}
+
 // forgetLostCopy lets the users of a lost copy start without its data.
 func (cat *Catalog) forgetLostCopy(vol *Volume, live *Copy) error {
 	if m := vol.activeMove(live.Index); m != nil {

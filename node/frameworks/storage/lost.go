@@ -175,13 +175,13 @@ func (mv *mover) restoreAgent(vol *Volume, index int, r MoveRequest) (string, er
 		return "", errGlobal(vol, r.Kind)
 	case live == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", vol.id, index)
-	case live.isCutOff() && !live.IsLost():
+	case live.isCutOff() && !live.IsLost() && !vol.isMissingOnHeir(live):
 		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node replace %[1]s`, or "+
 			"`muster node gone %s` if its replacement has already joined. To read the newest copy now, "+
 			"run `muster volume backup %s FILE --index %d`", live.Host, live.Agent, vol.id, index)
 	}
 	agent, nodes := live.Agent, mv.agents.List()
-	if live.IsLost() {
+	if live.IsLost() || live.isCutOff() {
 		at := slices.IndexFunc(nodes, func(m agents.Member) bool {
 			return m.Host == live.Host && m.State == agents.Active && len(vol.live.OnAgent[m.Agent]) == 0
 		})

@@ -98,7 +98,11 @@ func (m *Move) staysOnNode(live *Copy) bool {
 	if m.Secondary != nil {
 		target = m.Secondary
 	}
-	return live != nil && (live.Agent == target.Agent || (live.IsLost() && live.Host == target.Host))
+	if live == nil {
+		return false
+	}
+	hasLeft := live.IsLost() || live.unreachable
+	return live.Agent == target.Agent || (hasLeft && live.Host == target.Host)
 }
 
 // Expects reports whether a report is about the move's current work.
