@@ -20,8 +20,9 @@ import (
 //     attempt number, and the worker's reports about earlier attempts are ignored.
 //   - Moves that were started together stop together, and switch in the same write.
 func (mv *mover) advanceMove(now time.Time, vol *Volume, m *Move) {
-	// 1. The worker retries errors forever, so the scheduler must notice that a copy's node will never return.
+	// 1. The worker retries errors forever, so the scheduler must notice that a copy's agent will never return.
 	mv.failIfCopyIsGone(now, m)
+	mv.followHeir(vol, m)
 
 	// 2. If this move has gone back, its companions go back too, so that their users do not stay down while it copies.
 	if m.Active() {

@@ -243,9 +243,6 @@ func (cat *Catalog) MoveByID(id string) (Move, error) {
 	}
 	out := vol.snapshotOf(m)
 	out.Copier = vol.copierFor(m)
-	if out.Current != nil && vol.isDirectory { // no arrangement notices a new agent ID while the index is stopped
-		out.Current.Agent = cat.currentAgent(out.Current)
-	}
 	return out, nil
 }
 

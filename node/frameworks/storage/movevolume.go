@@ -79,6 +79,30 @@ func (mv *mover) createSecondaries(now time.Time, vol *Volume) {
 	}
 }
 
+// awaitsHeir reports whether a move would replace a live directory whose node has registered with a new agent ID, and has
+// not confirmed it yet. The worker could not fence that copy.
+func (vol *Volume) awaitsHeir(m *Move) bool {
+	if !vol.isDirectory || !m.Active() || m.Kind == Relocation || m.Reverting || m.SourceDown {
+		return false
+	}
+	live := vol.liveAt(m.Index)
+	return m.isSource(live) && vol.heirOf(live) != ""
+}
+
+// followHeir lets the node of such a move arrange the live copy, which happens only before Stopping. If the node lacks the
+// copy, there is nothing to fence.
+func (mv *mover) followHeir(vol *Volume, m *Move) {
+	if !vol.awaitsHeir(m) {
+		return
+	}
+	if m.HasReached(Stopping) {
+		mv.retry(m, Ready)
+	} else if m.Phase == Ready && vol.isMissingOnHeir(vol.liveAt(m.Index)) {
+		m.SourceDown = true
+		mv.store(m)
+	}
+}
+
 // pullForUsers starts to download the images of a volume's services on the target, and returns why they must wait, or
 // "".
 func (mv *mover) pullForUsers(vol *Volume, m *Move) (why string) {
@@ -100,6 +124,9 @@ func (mv *mover) pullForUsers(vol *Volume, m *Move) (why string) {
 func (mv *mover) obstacleForUsers(vol *Volume, m *Move, live *Copy) string {
 	if why := mv.pullForUsers(vol, m); why != "" || live == nil || live.IsLost() || m.SourceDown {
 		return why
+	}
+	if vol.awaitsHeir(m) {
+		return live.Host + " has not confirmed the volume yet"
 	}
 	if vol.volumeIndex.jobsVersion == 0 {
 		return "the leader is loading the jobs"
