@@ -16,12 +16,23 @@ import (
 	"muster/isolate/isolatetest/registry"
 )
 
-// installPython returns the directory that testdata/python.sh has filled. Call it before the test loses the network.
-func installPython(t *testing.T, packages ...string) string {
+// readPins returns the version of Python in an example's Dockerfile, and the requirement that it passes to pip.
+func readPins(t *testing.T, example string) (python, requirement string) {
+	pins := regexp.MustCompile(`(?s)FROM python:([\d.]+).* (\S+==\S+)`).FindStringSubmatch(readExample(t, example+"/Dockerfile"))
+	if pins == nil {
+		t.Fatalf("the Dockerfile of %s does not pin Python and a package", example)
+	}
+	return pins[1], pins[2]
+}
+
+// installDaskAndPymesos returns the directory that testdata/dask.sh has filled. Call it before the test loses the
+// network.
+func installDaskAndPymesos(t *testing.T) string {
 	const variable = "MUSTER_TEST_PYTHON"
 	if os.Getenv(variable) == "" {
 		dir := t.TempDir()
-		if out, err := exec.Command("sh", append([]string{"testdata/python.sh", dir}, packages...)...).CombinedOutput(); err != nil {
+		python, dask := readPins(t, "dask")
+		if out, err := exec.Command("sh", "testdata/dask.sh", dir, python, dask).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 		e2e.NoError(t, os.Setenv(variable, dir)) // t.Setenv does not allow a parallel test
@@ -34,7 +45,7 @@ const daskClient = `{id: lab.squares, run: {cpus: 0.1, mem: 256, docker: {image:
   f = c.map(lambda n: time.sleep(1) or n * n, range(80)); print(sum(c.gather(f)), 'on', len(c.nthreads()), 'workers')"]}}`
 
 func TestPymesosAndElasticDask(t *testing.T) {
-	dir := installPython(t, "pymesos", regexp.MustCompile(`distributed==\S+`).FindString(readExample(t, "dask/Dockerfile")))
+	dir := installDaskAndPymesos(t)
 	if e2e.RerunIsolated(t) {
 		return
 	}
@@ -43,12 +54,12 @@ func TestPymesosAndElasticDask(t *testing.T) {
 	lab.await(succeeds, "secret", "set", "/lab/key", "--from-file", writeFile(t, "key", "hidden"))
 	lab.start("Serving", "framework", "proxy")
 	pymesos := exec.Command("/usr/bin/python3", "testdata/framework.py")
-	pymesos.Env = []string{"PYTHONPATH=" + dir + "/root/opt/python"}
+	pymesos.Env = []string{"PYTHONPATH=" + dir + "/pymesos"}
 	lab.expectOf("TASK_FINISHED", pymesos)
 
 	layer, err := tarball.LayerFromFile(dir + "/layer.tar")
 	e2e.NoError(t, err)
-	config := v1.Config{Env: []string{"PATH=/bin:/usr/bin:/opt/python/bin", "PYTHONPATH=/opt/python"}}
+	config := v1.Config{Env: []string{"PATH=/bin:/opt/python/bin"}}
 	e2e.NoError(t, tarball.WriteToFile(dir+"/dask.tar", name.MustParseReference("lab/dask:1"), registry.Image(t, config, layer)))
 	lab.expect(succeeds, "image", "push", dir+"/dask.tar")
 	lab.expect(succeeds, "service", "run", e2e.SourcePath("deploy/examples/dask/dask.yaml"))

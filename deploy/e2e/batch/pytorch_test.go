@@ -12,13 +12,13 @@ import (
 	"muster/deploy/e2e"
 )
 
-// installPyTorch returns a directory with Python and PyTorch's CPU build. Call it before the test loses the network.
+// installPyTorch returns a directory with the Python and the PyTorch of the example's image (5 GB). Call it before the
+// test loses the network.
 func installPyTorch(t *testing.T) string {
-	dir := e2e.SourcePath("bin/pytorch")
+	python, torch := readPins(t, "pytorch")
+	dir := e2e.SourcePath("bin/python-" + python + "-" + strings.Replace(torch, "==", "-", 1))
 	if _, err := os.Stat(dir + "/bin/torchrun"); err != nil {
-		install := exec.Command("micromamba", "create", "-y", "-q", "-p", dir, "--override-channels", "-c", "conda-forge",
-			"pytorch=2.*=cpu_generic*", "python=3.12")
-		if out, err := install.CombinedOutput(); err != nil {
+		if out, err := exec.Command("sh", "testdata/python.sh", dir, python, torch).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}

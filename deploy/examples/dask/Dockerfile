@@ -1,2 +1,2 @@
-FROM python:3.12-slim
-RUN pip install --no-cache-dir distributed==2025.5.1
+FROM python:3.15-slim
+RUN pip install --no-cache-dir distributed==2027.1.0

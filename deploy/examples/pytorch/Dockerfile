@@ -1,3 +1,3 @@
-FROM python:3.12-slim
-RUN pip install --no-cache-dir torch
+FROM python:3.15-slim
+RUN pip install --no-cache-dir torch==2.16.0
 COPY train.py /app/
