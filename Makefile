@@ -80,7 +80,7 @@ msh:
 
 # Installs Spark and the Java test frameworks into bin, once (400 MB).
 java:
-	@deploy/deps.sh java
+	@deploy/deps.sh java && deploy/deps.sh spark3
 	@deploy/e2e/java/install.sh
 
 # Builds bin/muster-spark.jar, the cluster manager for the Spark 4 in SPARK_HOME [the installed pyspark].

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs preflight.sh, and then installs the packages that muster's build and tests need. It installs only as root with
-# apt-get, and otherwise lists the missing ones.
+# apt-get, and otherwise lists the missing ones. It only checks Python, Node.js, Java and Maven, because Debian's are
+# too old.
 #   deps.sh            to build
 #   deps.sh demo       to run make demo
 #   deps.sh test       to run make test
@@ -12,6 +13,7 @@
 #   deps.sh vm         to run tests in a virtual machine
 #   deps.sh vm-arm64   to test the arm64 package in a virtual machine
 #   deps.sh java       to test with Spark and other frameworks in Java
+#   deps.sh spark3     to test with Spark 3 too
 #   deps.sh faults     to run make faults
 #   deps.sh data       to try Kafka and Hadoop as services
 #   deps.sh restic     to test the restic example
@@ -30,7 +32,19 @@ need() { # need PACKAGE TEST…
 	shift
 	"$@" >/dev/null 2>&1 || missing="$missing $package"
 }
+# require NAME MINIMUM COMMAND… exits unless the first version that COMMAND prints is at least MINIMUM.
+require() {
+	name=$1 minimum=$2
+	shift 2
+	found=$("$@" 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)*' | head -n 1)
+	lowest=$(printf '%s\n' "$minimum" "${found:-0}" | sort -t . -k 1,1n -k 2,2n | head -n 1)
+	[ "$lowest" != "$minimum" ] || return 0
+	echo "This target needs $name $minimum or later, but the PATH has ${found:-none}." >&2
+	echo "Install it, and put its bin directory first on the PATH." >&2
+	exit 1
+}
 if [ "${1:-}" = docs ]; then
+	require Python "$(cat "$(dirname "$0")/../.python-version")" python3 --version
 	need python3-venv python3 -c 'import ensurepip, venv'
 else
 	need gcc sh -c 'command -v gcc'
@@ -75,8 +89,7 @@ if [ "${1:-}" = generate ]; then
 	need libbpf-dev test -e /usr/include/bpf/bpf_helpers.h
 fi
 if [ "${1:-}" = generate ] || [ "${1:-}" = node ]; then
-	need nodejs sh -c 'command -v node'
-	need npm sh -c 'command -v npm'
+	require Node.js 26 node --version
 fi
 if [ "${1:-}" = vm ]; then
 	need qemu-system-x86 sh -c 'command -v qemu-system-x86_64'
@@ -96,8 +109,12 @@ if [ "${1:-}" = vm-arm64 ]; then
 	[ "$(uname -m)" = x86_64 ] || { echo "the arm64 test needs an amd64 machine for its leader" >&2; exit 1; }
 fi
 if [ "${1:-}" = java ]; then
-	need default-jdk-headless sh -c 'command -v java && command -v javac'
+	require JDK 25 javac --version
 	need python3-pip python3 -m pip --version
+fi
+if [ "${1:-}" = spark3 ]; then # it runs on neither Java 25 nor Python 3.15
+	need python3 test -x /usr/bin/python3
+	need openjdk-17-jre-headless sh -c '[ -n "${JAVA17_HOME:-}" ] || ls /usr/lib/jvm/*-17-*/bin/java'
 fi
 if [ "${1:-}" = faults ]; then
 	need iptables sh -c 'command -v iptables-nft && command -v iptables-legacy'
@@ -106,8 +123,8 @@ if [ "${1:-}" = faults ]; then
 	need e2fsprogs sh -c 'command -v mkfs.ext4'
 fi
 if [ "${1:-}" = data ]; then
-	need default-jre-headless sh -c 'command -v java'
-	need maven sh -c 'command -v mvn'
+	require Java 25 java --version
+	require Maven 3.10 mvn --batch-mode --version
 fi
 if [ "${1:-}" = kubernetes ]; then
 	need bind9-dnsutils sh -c 'command -v dig'

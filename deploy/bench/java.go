@@ -20,7 +20,10 @@ func javaRows() []row {
 	}
 }
 
-const javaDir = "bin/java" // populated by `make java`
+const (
+	javaDir      = "bin/java"         // populated by `make java`
+	spark3Python = "/usr/bin/python3" // Debian's, because Spark 3 fails on Python 3.14 and later
+)
 
 // inJava returns a command whose environment lets it find libmesos.so.
 func inJava(ctx context.Context, program string, args ...string) (*exec.Cmd, error) {
@@ -61,11 +64,13 @@ func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 			if err != nil {
 				return err
 			}
-			out, err := cmd.CombinedOutput()
+			var stderr strings.Builder // has Java's warnings about native code
+			cmd.Stderr = &stderr
+			out, err := cmd.Output()
 			var n int
 			var seconds float64
 			if _, bad := fmt.Sscanf(string(out), "%d tasks in %f s", &n, &seconds); err != nil || bad != nil {
-				return fmt.Errorf("the Java framework failed: %v, %v: %s", err, bad, out)
+				return fmt.Errorf("the Java framework failed: %v, %v: %s%s", err, bad, out, &stderr)
 			}
 			java = append(java, float64(n)/seconds)
 			o.samples = append(o.samples, java[i]/plain[i])
@@ -93,11 +98,12 @@ func sparkFirstExecutor(ctx context.Context, m *machine) (o outcome, err error) 
 		return o, cannot("Spark is in %s, which tasks cannot see", os.TempDir())
 	}
 	first := func(master string) (float64, error) {
-		cmd, err := inJava(ctx, "python3", "deploy/e2e/java/first.py")
+		cmd, err := inJava(ctx, spark3Python, "deploy/e2e/java/first.py")
 		if err != nil {
 			return 0, err
 		}
 		cmd.Env = append(cmd.Env, "SPARK_LOCAL_IP=127.0.0.1", "PYTHONPATH="+home, "SPARK_HOME="+filepath.Join(home, "pyspark"),
+			"PYSPARK_PYTHON="+spark3Python,
 			"PYSPARK_SUBMIT_ARGS=--master "+master+" --conf spark.ui.enabled=false --conf spark.cores.max=1 --conf spark.executor.memory=512m"+
 				" --conf spark.mesos.executor.home="+filepath.Join(home, "pyspark")+" pyspark-shell")
 		begin := time.Now()

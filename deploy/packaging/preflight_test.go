@@ -70,6 +70,43 @@ fake apt-get 'exit 1'
 rejects build 'sudo apt-get install libc6-dev'`)
 }
 
+func TestOldToolsAreRejected(t *testing.T) {
+	runScript(t, fakeMachine+`
+cp "$SOURCE/.python-version" .
+rejects deps-node 'needs Node.js 26 or later, but the PATH has none'
+fake node 'echo v18.19.0'
+rejects deps-node 'the PATH has 18.19.0'
+fake node 'echo v26.0.0'
+run deps-node
+fake javac 'echo javac 17.0.15'
+rejects deps-java 'needs JDK 25'
+fake java 'echo openjdk 25 2025-09-16'
+fake mvn 'echo Apache Maven 3.9.11'
+rejects deps-data 'needs Maven 3.10'
+fake mvn 'echo Apache Maven 4.0.0'
+run deps-data
+fake python3 'echo Python 3.9.2'
+rejects deps-docs 'needs Python 3.15'
+fake python3 'echo Python 3.15.1'
+run deps-docs`)
+}
+
+func TestOlderSparkGetsJava17(t *testing.T) {
+	runScript(t, `
+install() { mkdir -p $1/pyspark-$1.dist-info; JAVA17_HOME=$PWD/jdk "$SOURCE/deploy/e2e/java/install-spark.sh" $1 $1; }
+mkdir jdk
+echo 'JAVA_VERSION="25.0.3"' >jdk/release
+install 4.2.0
+[ ! -e 4.2.0/pyspark/conf ]
+if install 4.1.4 2>error; then exit 1; fi
+grep 'Java 17 was not found' error
+echo 'JAVA_VERSION="17.0.15"' >jdk/release
+install 3.5.10
+SPARK_HOME=3.5.10/pyspark
+. $SPARK_HOME/conf/spark-env.sh
+[ "$JAVA_HOME" -ef jdk ]`)
+}
+
 func TestOnlyTheDemoRequiresRoot(t *testing.T) {
 	runScript(t, fakeMachine+`
 fake id 'echo 1000'

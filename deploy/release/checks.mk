@@ -95,9 +95,11 @@ test-sharing: muster bin/spark-$(PYSPARK)
 spark-jar: bin/spark-4.0.0
 	SPARK_HOME=$</pyspark cmd/spark/build.sh cmd/muster/example/definitions/spark/files/conf/muster-spark.jar
 
-bin/spark-%:
+# The script runs every time, because it also selects the Java for that release.
+.PHONY: always
+bin/spark-%: always
 	@deploy/deps.sh java
-	python3 -m pip install -q --no-compile --upgrade --target $@.part pyspark==$* && mv $@.part $@
+	deploy/e2e/java/install-spark.sh $* $@
 
 # Runs the demo, and fails if it prints a line that is wider than 120 columns.
 test-demo: deps-demo muster msh

@@ -43,7 +43,8 @@ public class Many implements Scheduler {
 
   ExecutorInfo executor() {
     CommandInfo.Builder command =
-        CommandInfo.newBuilder().setValue("export MESOS_NATIVE_JAVA_LIBRARY=$PWD/libmesos.so; exec java -Xmx64m -cp '*' 'Many$Worker'");
+        CommandInfo.newBuilder().setValue("export MESOS_NATIVE_JAVA_LIBRARY=$PWD/libmesos.so; exec "
+            + System.getProperty("java.home") + "/bin/java -Xmx64m -cp '*' 'Many$Worker'");
     for (String f : files) command.addUris(CommandInfo.URI.newBuilder().setValue("file://" + new File(f).getAbsolutePath()));
     return ExecutorInfo.newBuilder().setExecutorId(ExecutorID.newBuilder().setValue("e")).setCommand(command)
         .addResources(scalar("mem", 256)).build();

@@ -25,7 +25,8 @@ public class Pair implements Scheduler {
 
   ExecutorInfo executor() {
     CommandInfo.Builder command = CommandInfo.newBuilder().setValue(
-        "export MESOS_NATIVE_LIBRARY=$PWD/libmesos.so MESOS_NATIVE_JAVA_LIBRARY=$PWD/libmesos.so; exec java -Xmx64m -cp '*' 'Pair$Worker'");
+        "export MESOS_NATIVE_LIBRARY=$PWD/libmesos.so MESOS_NATIVE_JAVA_LIBRARY=$PWD/libmesos.so; exec "
+            + System.getProperty("java.home") + "/bin/java -Xmx64m -cp '*' 'Pair$Worker'");
     for (String f : files) command.addUris(CommandInfo.URI.newBuilder().setValue("file://" + new File(f).getAbsolutePath()));
     return ExecutorInfo.newBuilder().setExecutorId(ExecutorID.newBuilder().setValue("e")).setCommand(command).build();
   }

@@ -6,12 +6,7 @@ set -eu
 cd "$(dirname "$0")/../../.."
 to=bin/java
 mkdir -p $to
-if [ ! -d $to/spark ]; then
-	echo "installing pyspark, 300 MB"
-	rm -rf $to/part
-	python3 -m pip install -q --no-compile --no-warn-script-location --target $to/part pyspark==3.5.5
-	mv $to/part $to/spark
-fi
+deploy/e2e/java/install-spark.sh 3.5.10 $to/spark # 3.5 is the last series that supports Mesos
 for version in 0.9.0-incubating 0.13.0 1.11.0; do
 	dir=$to/mesos-$version
 	if [ ! -d "$dir" ]; then
@@ -28,7 +23,7 @@ for version in 0.9.0-incubating 0.13.0 1.11.0; do
 	if [ -n "$(find $sources -newer "$dir/tests.jar" 2>&1)" ]; then
 		rm -rf $to/part
 		# shellcheck disable=SC2086
-		javac -nowarn -Xlint:-options -encoding UTF-8 -cp "$dir/*" -d $to/part $sources 2>&1 | grep -v ^Note: || true
+		javac -nowarn -cp "$dir/*" -d $to/part $sources 2>$to/javac.log || { cat $to/javac.log >&2; exit 1; }
 		jar cf "$dir/tests.jar" -C $to/part .
 		rm -rf $to/part
 	fi

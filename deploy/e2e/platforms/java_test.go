@@ -32,6 +32,9 @@ const (
 	last   = "mesos-1.11.0"
 )
 
+// spark3Python is Debian's Python, because Spark 3 cannot serialize functions on Python 3.14 and later.
+const spark3Python = "/usr/bin/python3"
+
 // adminEnvironment returns this process's environment, with the credentials of the cluster's admin.
 func adminEnvironment(c *e2e.Cluster) []string {
 	return append(os.Environ(), "MUSTER_PRINCIPAL=admin", "MUSTER_SECRET="+c.AdminToken)
@@ -159,9 +162,9 @@ func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 	} {
 		submit += " --conf " + setting + "=" + value
 	}
-	cmd := exec.CommandContext(ctx, "python3", "../java/words.py", "again")
+	cmd := exec.CommandContext(ctx, spark3Python, "../java/words.py", "again")
 	cmd.Env = append(adminEnvironment(c), "MESOS_NATIVE_JAVA_LIBRARY="+e2e.MustExist(t, library), "SPARK_LOCAL_IP=127.0.0.1", "PYTHONPATH="+spark,
-		"SPARK_HOME="+filepath.Join(spark, "pyspark"), "PYSPARK_SUBMIT_ARGS="+submit+" pyspark-shell")
+		"SPARK_HOME="+filepath.Join(spark, "pyspark"), "PYSPARK_PYTHON="+spark3Python, "PYSPARK_SUBMIT_ARGS="+submit+" pyspark-shell")
 	log := &e2e.Buffer{}
 	cmd.Stderr = log
 	in, bad := cmd.StdinPipe()

@@ -5,7 +5,6 @@ package platforms
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,8 +20,6 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	}
 	spark := e2e.VisibleToTasks(t, e2e.MustExist(t, filepath.Join(java, "spark")))
 	program, err := os.ReadFile("../java/shuffle.py")
-	e2e.NoError(t, err)
-	python, err := exec.Command("python3", "-c", "import sys; print(sys.executable, end='')").Output()
 	e2e.NoError(t, err)
 	c := e2e.StartCompany(t)
 	c.Office.StopDaemon()
@@ -49,7 +46,7 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 		"id": "/driver", "cpus": 0.5, "mem": 1024, "constraints": [][]string{{"hostname", "IS", c.Office.Name}},
 		"cmd": `"$PYSPARK_PYTHON" -c "$PROGRAM" shop-a shop-b; echo "exit status $?"; exec sleep 1000`,
 		"env": e2e.Object{
-			"PROGRAM": string(program), "PYSPARK_PYTHON": string(python), "PYTHONPATH": spark,
+			"PROGRAM": string(program), "PYSPARK_PYTHON": spark3Python, "PYTHONPATH": spark,
 			"SPARK_HOME": filepath.Join(spark, "pyspark"), "PYSPARK_SUBMIT_ARGS": submit + " pyspark-shell",
 			"MUSTER_PRINCIPAL": "admin", "MUSTER_SECRET": c.Cloud.Node.Token,
 			"MESOS_NATIVE_JAVA_LIBRARY": visibleFile(t, e2e.MustExist(t, library)),

@@ -56,7 +56,9 @@ func TestSparkPage(t *testing.T) {
 	page.Rest = strings.NewReplacer(
 		"$ muster secret set", "$ echo "+c.etl.token+" | muster secret set", // instead of the prompt
 		"192.0.2.11", c.nodes[0].Address,
-		"$ MUSTER_CA=", fmt.Sprintf("$ PATH=$PATH:%s/bin SPARK_HOME=%[1]s SPARK_LOCAL_IP=%s MUSTER_TOKEN=%s MUSTER_CA=",
+		// The driver needs the image's version of Python, which is Debian's.
+		"$ MUSTER_CA=", fmt.Sprintf("$ PYSPARK_DRIVER_PYTHON=/usr/bin/python3 "+
+			"PATH=$PATH:%s/bin SPARK_HOME=%[1]s SPARK_LOCAL_IP=%s MUSTER_TOKEN=%s MUSTER_CA=",
 			home, c.laptop.Address, c.etl.token),
 	).Replace(page.Rest)
 	page.RunUntil("")
@@ -66,6 +68,7 @@ func TestSparkPage(t *testing.T) {
 // checkSparkJar runs a jar in an isolated group, opens its web UI, and stops it.
 func checkSparkJar(c *pageCluster, sparkHome string) {
 	c.nodes[0].CLI("group", "set", "/etl", "--isolated")
+	// The class must load on the image's Java.
 	c.etl.run(`javac --release 17 -proc:none -cp '` + sparkHome + `/jars/*' Report.java
 		jar cf app/report.jar Report.class
 		muster config set /etl/spark-app --from-file app

@@ -30,9 +30,13 @@ func TestSpark4AndSpark3StayWithinTheQuotasOfTheirGroups(t *testing.T) {
 		a.conf = append(a.conf, "spark.driver.host="+laptop.Address, "spark.cores.max=4", "spark.executor.cores=1")
 		return submitSpark(t, a)
 	}
+	spark3 := e2e.VisibleToTasks(t, e2e.MustExist(t, e2e.SourcePath("bin/java/spark/pyspark")))
 	apps := []*sparkApp{submit("four", &sparkApp{}), submit("three", &sparkApp{
-		spark3: e2e.VisibleToTasks(t, e2e.MustExist(t, e2e.SourcePath("bin/java/spark/pyspark"))),
-		conf:   []string{"spark.executorEnv.SPARK_CONF_DIR=" + e2e.VisibleToTasks(t, e2e.SourcePath("deploy/examples/spark"))},
+		spark3: spark3,
+		conf: []string{
+			"spark.executorEnv.SPARK_CONF_DIR=" + e2e.VisibleToTasks(t, e2e.SourcePath("deploy/examples/spark")),
+			"spark.executorEnv.JAVA_HOME=" + spark3 + "/jdk", // the example replaces the spark-env.sh that selects it
+		},
 	})}
 	for _, app := range apps {
 		app.awaitOutput("task started: nobody", 2)

@@ -73,9 +73,10 @@ func submit(ctx context.Context, at, spark, library, dir, job string, duration t
 	} {
 		args += " --conf " + setting + "=" + value
 	}
-	cmd := exec.CommandContext(ctx, "python3", job, fmt.Sprint(duration.Seconds()), "45")
+	const python = "/usr/bin/python3" // Debian's, because Spark 3 fails on Python 3.14 and later
+	cmd := exec.CommandContext(ctx, python, job, fmt.Sprint(duration.Seconds()), "45")
 	cmd.Env = append(os.Environ(), "MESOS_NATIVE_JAVA_LIBRARY="+library, "SPARK_LOCAL_IP=127.0.0.1", "SPARK_HOME="+home, "PYTHONPATH="+spark,
-		"PYSPARK_SUBMIT_ARGS="+args+" pyspark-shell")
+		"PYSPARK_PYTHON="+python, "PYSPARK_SUBMIT_ARGS="+args+" pyspark-shell")
 	log, err := os.Create(filepath.Join(dir, "spark.log"))
 	if err != nil {
 		return nil, err

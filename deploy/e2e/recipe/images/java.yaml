@@ -1,4 +1,5 @@
 # Java at the path of the image eclipse-temurin, on which the official images of Kafka, Hadoop and Spark are based.
+# The images are built from Debian 12, which has only Java 17.
 packages: [openjdk-17-jre-headless]
 omit: [ca-certificates-java, java-common, libasound2, libcups2, libfontconfig1, libfreetype6, libharfbuzz0b,
   libjpeg62-turbo, liblcms2-2, libnss3, libpcsclite1, util-linux]
