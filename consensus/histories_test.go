@@ -175,8 +175,7 @@ func (h *faultRun) write() {
 // check verifies that every node has all acknowledged operations and that all states are equal.
 func (h *faultRun) check() {
 	h.t.Helper()
-	time.Sleep(2 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(2 * time.Second)
 	var first []byte
 	for _, id := range allNodes {
 		h.recordTerms(id)

@@ -25,8 +25,7 @@ func (s *manualSource) Read() (map[string]Sample, error) {
 
 func (s *manualSource) pollsDuring(d time.Duration) int64 {
 	before := s.polls.Load()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	return s.polls.Load() - before
 }
 

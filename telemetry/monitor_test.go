@@ -95,8 +95,7 @@ func TestUsageHasRatesOverTheWindow(t *testing.T) {
 		if !ok || u.Rate.Window != 0 {
 			t.Errorf("first Usage() = %+v, %v; want a sample without rates", u, ok)
 		}
-		time.Sleep(30 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(30 * time.Second)
 		u, ok = m.Usage("a")
 		if !ok || u.Source != "steady" || u.Final || u.MemWorkingSet != 42 || u.CPU != 15*time.Second {
 			t.Errorf("Usage() = %+v, %v; want 15s of CPU time and a working set of 42 from source steady", u, ok)
@@ -182,16 +181,14 @@ func TestFailingSourceIsReportedOnce(t *testing.T) {
 		var text bytes.Buffer
 		src := &steadySource{added: map[string]time.Time{}, err: errors.New("no counters")}
 		m := startMonitor(t, src, slog.New(slog.NewTextHandler(&text, nil)))
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		if src.reads > 0 {
 			t.Errorf("the source was read %d times without any container", src.reads)
 		}
 		if err := m.Add(Container{ID: "a", Cgroups: someCgroup}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		if n := strings.Count(text.String(), "no counters"); n != 1 || src.reads < 9 {
 			t.Errorf("the error was logged %d times in %d reads, want once", n, src.reads)
 		}

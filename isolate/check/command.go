@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"syscall"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
@@ -38,7 +38,7 @@ func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 	if err := c.remove(ctx); err != nil {
 		return nil, err
 	}
-	c.spec.ID = isolate.ID("check-" + uuid.NewString())
+	c.spec.ID = isolate.ID("check-" + uuid.New().String())
 	c.leftover = c.spec.ID
 	code, err := c.run(ctx)
 	c.passed = err == nil && code == 0

@@ -118,7 +118,7 @@ func redact(text string) string {
 // cutChecksum splits a checksum fragment, such as #sha256=<64 hex digits>, off a URI. Any other fragment stays in the
 // URI, because it may be part of the file's name.
 func cutChecksum(text string) (rest string, sum checksum, err error) {
-	rest, fragment, found := cutLast(text, "#")
+	rest, fragment, found := strings.CutLast(text, "#")
 	if !found {
 		return text, sum, nil
 	}
@@ -131,13 +131,6 @@ func cutChecksum(text string) (rest string, sum checksum, err error) {
 		return "", sum, fmt.Errorf("checksum %q is not %d hex digits", value, size)
 	}
 	return rest, checksum{strings.ToLower(kind), strings.ToLower(value)}, nil
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
-	}
-	return s, "", false
 }
 
 // basename returns the default file name in the sandbox. As in Mesos, that is everything after the last slash,

@@ -11,8 +11,7 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/isolate"
 )
@@ -118,7 +117,7 @@ func (s *Store) retireLayer(chain string) error {
 			s.dropImage(id)
 		}
 	}
-	return os.Rename(s.layerDir(chain), s.path("layers", "damaged-"+uuid.NewString()))
+	return os.Rename(s.layerDir(chain), s.path("layers", "damaged-"+uuid.New().String()))
 }
 
 // mayBeMounted reports whether a layer is older than a container whose images are unknown. The caller must hold mu.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
@@ -404,7 +404,7 @@ func (s *Store) releaseContainer(id isolate.ID) error {
 	if err := s.writable.Release(id); err != nil {
 		return err
 	}
-	aside := s.path("part", "left-"+uuid.NewString()) // rename without creating a directory, because the disk may be out of inodes
+	aside := s.path("part", "left-"+uuid.New().String()) // rename without creating a directory, because the disk may be out of inodes
 	if err := os.Rename(dir, aside); err != nil {
 		return err
 	}
@@ -424,7 +424,7 @@ func (s *Store) discardScratch(id isolate.ID) error {
 	if err := s.writable.Release(id); err != nil {
 		return err
 	}
-	aside := s.path("part", "left-"+uuid.NewString())
+	aside := s.path("part", "left-"+uuid.New().String())
 	if err := os.Rename(dir, aside); err != nil {
 		return err
 	}

@@ -35,8 +35,7 @@ func (f *fakeEntry) check(fix Fix) error {
 
 // faultAfter advances virtual time, and returns the fault, if any.
 func (f *fakeEntry) faultAfter(d time.Duration) (what string) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	for _, fault := range f.Faults() {
 		what += string(fault.Entry) + ": " + fault.What
 	}

@@ -53,8 +53,7 @@ func (f *fakeMachine) set(faults fitness.Report, err error) {
 
 func (f *fakeMachine) expect(t *testing.T, want fitness.Report) {
 	t.Helper()
-	time.Sleep(2 * interval)
-	synctest.Wait()
+	synctest.Sleep(2 * interval)
 	if got, _ := f.Current(); !got.Equal(want) {
 		t.Fatalf("got %+v, want %+v", got, want)
 	}

@@ -10,8 +10,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/isolate"
 	"muster/isolate/diskquota"
@@ -126,7 +125,7 @@ func (l *Layers) Unused() ([]string, error) { return list(l.unused, prefix) }
 
 // Delete deletes one of the results of Unused, unless a container has acquired it since.
 func (l *Layers) Delete(id string) error {
-	aside := filepath.Join(l.store, "part", "left-"+uuid.NewString()) // the store empties part at startup
+	aside := filepath.Join(l.store, "part", "left-"+uuid.New().String()) // the store empties part at startup
 	l.moving.Lock()
 	err := os.Rename(filepath.Join(l.unused, prefix+id), aside)
 	l.moving.Unlock()

@@ -8,8 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
@@ -131,7 +131,7 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	}
 	a := &Agent{
 		cfg: cfg, driver: driver, log: log,
-		incarnation: uuid.NewString(), started: time.Now(), changingVolumes: make(chan struct{}, 1),
+		incarnation: uuid.New().String(), started: time.Now(), changingVolumes: make(chan struct{}, 1),
 		loop: loop.New(), offline: offlineState{pending: map[*workload.Task]struct{}{}},
 	}
 	lookup := cfg.lookup

@@ -23,7 +23,7 @@ func TestAgentRegistersAgainOnlyWhenDevicesChange(t *testing.T) {
 		}
 		pollAndExpect := func(registrations int, present ...string) {
 			t.Helper()
-			elapse(devicePollInterval)
+			synctest.Sleep(devicePollInterval)
 			r.settle()
 			all := r.leader.Registrations()
 			if len(all) != registrations {

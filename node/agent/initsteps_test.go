@@ -3,6 +3,7 @@ package agent
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"muster/isolate"
 	"muster/offers/acl"
@@ -40,10 +41,10 @@ func TestInitStepsRunAgainBeforeAnOfflineRestart(t *testing.T) {
 		id := r.container("t1")
 		r.cutOff()
 		r.stopContainer(id, isolate.Exit{Code: 1}) // the command
-		elapse(minRestartDelay)
+		synctest.Sleep(minRestartDelay)
 		r.stopContainer(id, isolate.Exit{Code: 2}) // the first step
 		wantStarts(4)
-		elapse(2 * minRestartDelay)
+		synctest.Sleep(2 * minRestartDelay)
 		r.stopContainer(id, isolate.Exit{})
 		r.stopContainer(id, isolate.Exit{})
 		wantStarts(7)

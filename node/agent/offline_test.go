@@ -58,15 +58,9 @@ func service(id string) *mesos.TaskInfo {
 	return labeled(command(id), tasklabel.OfflineRestart, tasklabel.RestartAlways)
 }
 
-// elapse advances time without delivering any response of the leader.
-func elapse(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func (r *offlineRig) cutOff() {
 	r.agent.Disconnected()
-	elapse(leaderWait)
+	synctest.Sleep(leaderWait)
 }
 
 // stopContainer makes a container exit without delivering any response of the leader.
@@ -117,17 +111,17 @@ func TestOfflineRestartsAreReportedInOneUpdate(t *testing.T) {
 		r.stopContainer(r.container("plain"), isolate.Exit{Code: 1})
 		for _, delay := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
 			r.stopContainer(id, isolate.Exit{})
-			elapse(delay*time.Second - time.Millisecond)
+			synctest.Sleep(delay*time.Second - time.Millisecond)
 			r.wantRunning(0)
-			elapse(time.Millisecond)
+			synctest.Sleep(time.Millisecond)
 			r.wantRunning(1)
 		}
-		elapse(stableRunTime)
+		synctest.Sleep(stableRunTime)
 		r.stopContainer(id, isolate.Exit{Code: 3})
-		elapse(minRestartDelay)
+		synctest.Sleep(minRestartDelay)
 		r.wantRunning(1)
 		r.reboot()
-		elapse(leaderWait)
+		synctest.Sleep(leaderWait)
 		r.wantRunning(1)
 		r.kill()
 		r.ready()
@@ -155,7 +149,7 @@ func TestTaskIsNotRestartedWithLeader(t *testing.T) {
 		if got := registers[len(registers)-1].GetTasks()[0].GetState(); got != tFAILED {
 			t.Errorf("the registration lists the dead task as %v", got)
 		}
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantNoContainers()
 	})
 }
@@ -164,7 +158,7 @@ func TestTaskIsRestartedBeforeLinkFailureIsNoticed(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		r.launch(frameworkInfo(), service("t1"))
 		r.stopContainer(r.container("t1"), isolate.Exit{Code: 2})
-		elapse(leaderWait)
+		synctest.Sleep(leaderWait)
 		r.wantRunning(1)
 		r.settle()
 		r.wantStates("t1", tSTARTING, tRUNNING, tRUNNING)
@@ -182,7 +176,7 @@ func TestKilledOrFinishedTaskIsNotRestarted(t *testing.T) {
 		r.cutOff()
 		r.stopContainer(r.container("done"), isolate.Exit{})
 		r.reboot()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantNoContainers()
 		r.connect()
 		r.wantStates("killed", tSTARTING, tRUNNING, tKILLED)
@@ -202,20 +196,20 @@ func TestTaskIsRestartedOnlyAfterAReboot(t *testing.T) {
 		r.broken.Store(true)
 		r.reboot()
 		for _, uptime := range []time.Duration{time.Second, time.Minute} { // before and after the first attempt
-			elapse(uptime)
+			synctest.Sleep(uptime)
 			r.kill()
 			r.start(0)
 		}
 		r.broken.Store(false)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(2)
 		r.stopContainer(after, isolate.Exit{Lost: true})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(1)
 
 		r.broken.Store(true)
 		r.reboot()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.connect()
 		for id, want := range map[string]bool{"before": false, "after": false, "stays": true} {
 			if s := r.last(id); s.GetState() != tFAILED || (s.GetReason() == mesos.TaskStatus_REASON_AGENT_RESTARTED) != want {
@@ -231,13 +225,13 @@ func TestFailedRestartIsRetried(t *testing.T) {
 		r.group(frameworkInfo(), defaultExecutor("e"), service("member"))
 		r.broken.Store(true)
 		r.reboot()
-		elapse(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		r.broken.Store(false)
-		elapse(maxRestartDelay)
+		synctest.Sleep(maxRestartDelay)
 		r.wantRunning(3)
 		r.broken.Store(true)
 		r.reboot()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.connect()
 		for _, task := range []string{"t1", "member"} {
 			r.wantStates(task, tSTARTING, tRUNNING, tFAILED)
@@ -257,15 +251,15 @@ func TestUnhealthyTaskIsRestartedWithoutReportingStaleFailures(t *testing.T) {
 		r.pass(2 * time.Second)
 		r.checkCode.Store(1)
 		r.agent.Disconnected()
-		elapse(unhealthyWait - time.Second)
+		synctest.Sleep(unhealthyWait - time.Second)
 		if got := r.driver.Signals(r.container("t1")); len(got) > 0 {
 			t.Fatalf("the task got signals %v during what may be an election", got)
 		}
 		for r.starts.Load() < 2 {
-			elapse(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		r.checkCode.Store(0)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.connect()
 		r.wantRestarts("t1", 1, "health check failed")
 		for _, s := range r.leader.Statuses("t1")[2:] {
@@ -281,13 +275,13 @@ func TestPodIsRestartedOffline(t *testing.T) {
 		r.group(frameworkInfo(), defaultExecutor("e"), service("a"), service("b"))
 		r.cutOff()
 		r.stopContainer(r.container("a"), isolate.Exit{Code: 1})
-		elapse(stableRunTime)
+		synctest.Sleep(stableRunTime)
 		r.wantRunning(3)
 		r.stopContainer(r.root("a"), isolate.Exit{Signal: int(syscall.SIGKILL)})
-		elapse(stableRunTime)
+		synctest.Sleep(stableRunTime)
 		r.wantRunning(3)
 		r.reboot()
-		elapse(leaderWait)
+		synctest.Sleep(leaderWait)
 		r.wantRunning(3)
 		r.connect()
 		r.wantRestarts("a", 3, "machine was restarted")
@@ -313,16 +307,16 @@ func TestTaskStopsAfterItsTimeOffline(t *testing.T) {
 		}
 		r.launch(frameworkInfo(), limited("t1"))
 		r.agent.Disconnected()
-		elapse(50 * time.Second)
+		synctest.Sleep(50 * time.Second)
 		r.connect()
-		elapse(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		r.agent.Disconnected()
-		elapse(50 * time.Second)
+		synctest.Sleep(50 * time.Second)
 		r.kill()
 		r.start(0)
-		elapse(9 * time.Second)
+		synctest.Sleep(9 * time.Second)
 		r.wantRunning(1)
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		r.wantRunning(0)
 		r.connect()
 		if s := r.last("t1"); s.GetState() != tKILLED || !strings.Contains(s.GetMessage(), "no leader for 1m0s") {
@@ -331,7 +325,7 @@ func TestTaskStopsAfterItsTimeOffline(t *testing.T) {
 
 		r.launch(frameworkInfo(), limited("t2"))
 		r.reboot()
-		elapse(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		r.wantNoContainers()
 	})
 }
@@ -345,11 +339,11 @@ func TestOfflineRestartSurvivesDaemonCrash(t *testing.T) {
 			r.stopContainer(r.driver.Running()[0], isolate.Exit{Lost: true})
 			r.cfg.bootID = func() (string, error) { return "boot-2", nil }
 			r.start(crashAt)
-			elapse(time.Minute)
+			synctest.Sleep(time.Minute)
 			crashed = r.world.dead()
 			r.kill()
 			r.start(0)
-			elapse(time.Minute)
+			synctest.Sleep(time.Minute)
 			r.wantRunning(1)
 			r.connect()
 			if got := r.last("t1").GetState(); got != tRUNNING {
@@ -383,10 +377,10 @@ func TestRejectedCloneRestartsNothing(t *testing.T) {
 		clone.Store(true)
 		r.cfg.IsClone = clone.Load
 		r.reboot()
-		elapse(time.Hour)
+		synctest.Sleep(time.Hour)
 		r.wantRunning(0)
 		clone.Store(false)
-		elapse(maxRestartDelay)
+		synctest.Sleep(maxRestartDelay)
 		r.wantRunning(1)
 	})
 }

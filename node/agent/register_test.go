@@ -100,14 +100,12 @@ func TestHeartbeatsAreSentWhileRegistered(t *testing.T) {
 		registered := &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
 			AgentId: &mesos.AgentID{Value: proto.String("S0")}, HeartbeatIntervalSeconds: proto.Float64(15)}}}
 		r.send(registered)
-		time.Sleep(61 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(61 * time.Second)
 		if n := beats(); n != 4 {
 			t.Errorf("got %d heartbeats in a minute, want 4", n)
 		}
 		r.agent.Disconnected()
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		if n := beats(); n != 4 {
 			t.Errorf("the heartbeat count is %d after the link closed, want it to stay at 4", n-4)
 		}

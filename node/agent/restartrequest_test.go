@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/offers/extension/tasklabel"
@@ -45,7 +46,7 @@ func TestRequestedRestartLeavesOtherTasksRunning(t *testing.T) {
 		r.cutOff()
 		r.expectRestart("plain", true, false, ErrNotRestartable)
 		r.expectRestart("elsewhere", true, false, ErrTaskNotRunning)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(1)
 	})
 }
@@ -70,7 +71,7 @@ func TestRequestedRestartYieldsToALeader(t *testing.T) {
 			defer close(done)
 			r.expectRestart("t1", true, false, nil)
 		}()
-		elapse(minRestartDelay / 2)
+		synctest.Sleep(minRestartDelay / 2)
 		r.connect()
 		<-done
 		r.wantStates("t1", tSTARTING, tRUNNING, tKILLED)

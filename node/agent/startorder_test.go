@@ -3,6 +3,7 @@ package agent
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/offers/extension/composelabel"
@@ -44,7 +45,7 @@ func withRebootedShop(t *testing.T, test func(*offlineRig)) {
 
 func (r *offlineRig) wantStartsAfter(d time.Duration, n int32) {
 	r.t.Helper()
-	if elapse(d); r.starts.Load() != n {
+	if synctest.Sleep(d); r.starts.Load() != n {
 		r.t.Fatalf("%d containers have started, want %d", r.starts.Load(), n)
 	}
 }
@@ -77,9 +78,9 @@ func TestBootDoesNotWaitForeverForDependency(t *testing.T) {
 	})
 	withRebootedShop(t, func(r *offlineRig) {
 		r.broken.Store(true)
-		elapse(160 * time.Second)
+		synctest.Sleep(160 * time.Second)
 		r.broken.Store(false)
-		elapse(maxRestartDelay + time.Second)
+		synctest.Sleep(maxRestartDelay + time.Second)
 		r.wantRunning(2)
 	})
 }

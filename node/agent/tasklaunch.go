@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/lib/crash"
@@ -73,7 +73,7 @@ func (a *Agent) addTasks(m *protocol.RunTask, proofs map[string][]byte) []*workl
 	f := a.work.Framework(m.GetFramework())
 	var group *string
 	if isTaskGroup(m) {
-		group = new(uuid.NewString())
+		group = new(uuid.New().String())
 	}
 
 	var tasks []*workload.Task
@@ -228,7 +228,7 @@ func (a *Agent) startOrWait(t *workload.Task) {
 
 // placeExecutor assigns a new executor its container ID, sandbox and token, and adds it to the agent.
 func (a *Agent) placeExecutor(e *workload.Executor, now time.Time) {
-	e.Launch.ContainerId = proto.String(uuid.NewString())
+	e.Launch.ContainerId = proto.String(uuid.New().String())
 	e.Launch.Directory = proto.String(a.sandboxDir(e, e.Launch.GetContainerId()))
 	e.Launch.TimeNanoseconds = proto.Int64(now.UnixNano())
 	e.Launch.Token = proto.String(a.newToken(e))
@@ -239,7 +239,7 @@ func (a *Agent) placeExecutor(e *workload.Executor, now time.Time) {
 // placeTask assigns a task its container ID and sandbox. A command task gets a top-level container.
 func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 	t.Launch.TimeNanoseconds = proto.Int64(now.UnixNano())
-	e, id := t.Executor, uuid.NewString()
+	e, id := t.Executor, uuid.New().String()
 	switch {
 	case e.IsCommandTask():
 		t.Launch.ContainerId, t.Launch.Directory = &id, proto.String(a.sandboxDir(e, id))

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/isolate"
@@ -25,7 +26,7 @@ func withFinalExits(t *testing.T, test func(r *offlineRig, task func(id string) 
 // finishContainers lets a task's containers succeed while the daemon lives, and returns how many ran its command.
 func (r *offlineRig) finishContainers(id isolate.ID, stepsOnly bool) (commands int) {
 	for range 5 {
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		s, err := r.driver.Status(id)
 		if err != nil || r.world.dead() || len(r.driver.Running()) == 0 || stepsOnly && !s.InitStep {
 			break
@@ -80,9 +81,9 @@ func TestCommandRunsOnceAfterARebootDespiteAFullDisk(t *testing.T) {
 		withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
 			id := r.shutDown(task("t1"))
 			r.start(0)
-			elapse(time.Second)
+			synctest.Sleep(time.Second)
 			r.world.fillDisk(syscall.ENOSPC)
-			if elapse(time.Minute); stepFinishes {
+			if synctest.Sleep(time.Minute); stepFinishes {
 				r.finishContainers(id, true)
 			}
 			r.world.fillDisk(nil)
@@ -97,10 +98,10 @@ func TestPodRestartsUnderTheNextDaemon(t *testing.T) {
 		withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
 			r.group(frameworkInfo(), defaultExecutor("e"), task("t1"), task("t2"))
 			r.reboot()
-			elapse(time.Second)
+			synctest.Sleep(time.Second)
 			r.kill()
 			r.start(0)
-			elapse(time.Minute)
+			synctest.Sleep(time.Minute)
 			r.wantRunning(3)
 		})
 		withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
@@ -109,7 +110,7 @@ func TestPodRestartsUnderTheNextDaemon(t *testing.T) {
 			r.kill()
 			r.stopContainer(pod, isolate.Exit{Signal: int(syscall.SIGKILL)})
 			r.start(0)
-			elapse(time.Minute)
+			synctest.Sleep(time.Minute)
 			r.wantRunning(3)
 		})
 	}
@@ -119,7 +120,7 @@ func TestLostRestartRecordDoesNotAffectTheNextReboot(t *testing.T) {
 	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
 		id := r.shutDown(task("t1"))
 		r.start(0)
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		r.world.fillDisk(syscall.ENOSPC)
 		r.finishContainers(id, true)
 		r.world.fillDisk(nil)
@@ -127,7 +128,7 @@ func TestLostRestartRecordDoesNotAffectTheNextReboot(t *testing.T) {
 		r.stopContainer(id, isolate.Exit{})
 		r.cfg.bootID = func() (string, error) { return "third boot", nil }
 		r.start(0)
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		r.wantOneRunUnderTheNextDaemon(id)
 	})
 }
@@ -140,10 +141,10 @@ func TestInterruptedInitStepStartsOverWithoutAReboot(t *testing.T) {
 		id := r.container("t1")
 		r.cutOff()
 		r.stopContainer(id, isolate.Exit{Code: 1})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.kill()
 		r.start(0)
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		r.wantRunning(0)
 		r.wantOneRunUnderTheNextDaemon(id)
 	})
@@ -154,13 +155,13 @@ func TestKilledTaskDoesNotResumeItsRestart(t *testing.T) {
 		r.ignoreTerm.Store(true)
 		r.shutDown(task("t1"))
 		r.start(0)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.connect()
 		r.killTask("t1", nil)
 		r.wantRunning(1)
 		r.kill()
 		r.start(0)
-		elapse(time.Hour)
+		synctest.Sleep(time.Hour)
 		r.wantRunning(0)
 	})
 }
@@ -170,12 +171,12 @@ func TestNextDaemonKeepsRetryingAPod(t *testing.T) {
 		r.group(frameworkInfo(), defaultExecutor("e"), task("t1"), task("t2"))
 		r.broken.Store(true)
 		r.reboot()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.kill()
 		r.start(0)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.broken.Store(false)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(3)
 	})
 }
@@ -190,12 +191,12 @@ func TestUnreadableInitStepIsStoppedWhenItsRestartResumes(t *testing.T) {
 	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
 		r.shutDown(task("t1"))
 		r.start(0)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(1)
 		r.kill()
 		r.wrap = func(w *world) isolate.Driver { return unreadableStatus{isolate.WithSteps(w)} }
 		r.start(0)
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		r.wantRunning(0)
 	})
 }
@@ -204,7 +205,7 @@ func TestRestartResumesIfTheContainerIsUnreadable(t *testing.T) {
 	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
 		id := r.shutDown(task("t1"))
 		r.start(0)
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		r.wrap = func(w *world) isolate.Driver { return unreadableStatus{isolate.WithSteps(w)} }
 		r.wantOneRunUnderTheNextDaemon(id)
 	})
@@ -230,7 +231,7 @@ func (r *offlineRig) restartWithUnreadableStatus() (repair func()) {
 	r.kill()
 	r.wrap = func(w *world) isolate.Driver { return isolate.WithSteps(flakyStatus{w, &failing}) }
 	r.start(0)
-	elapse(time.Minute)
+	synctest.Sleep(time.Minute)
 	return func() { failing.Store(false) }
 }
 
@@ -243,7 +244,7 @@ func withRestartingTask(t *testing.T, test func(r *offlineRig, id isolate.ID)) {
 		id := r.container("t1")
 		r.cutOff()
 		r.stopContainer(id, isolate.Exit{Code: 1})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		test(r, id)
 	})
 }
@@ -263,7 +264,7 @@ func TestInitStepStartsOverOnceItsStatusIsReadable(t *testing.T) {
 		starts := r.starts.Load()
 		repair := r.restartWithUnreadableStatus()
 		repair()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if n := r.starts.Load() - starts; n != 1 {
 			r.t.Errorf("the init step was replaced %d times, want once", n)
 		}
@@ -327,7 +328,7 @@ func TestUnreadableTaskWithoutRestartedStepsFinishes(t *testing.T) {
 			id := r.container("t1")
 			r.restartWithUnreadableStatus()
 			r.stopContainer(id, isolate.Exit{})
-			elapse(time.Minute)
+			synctest.Sleep(time.Minute)
 			if r.connect(); r.last("t1").GetState() != tFINISHED {
 				t.Errorf("the task is %v", r.last("t1").GetState())
 			}
@@ -346,7 +347,7 @@ func TestFailedReattachLeavesAnOrdinaryPodRunning(t *testing.T) {
 		for _, id := range ids {
 			r.stopContainer(id, isolate.Exit{})
 		}
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if r.connect(); r.last("t1").GetState() != tFINISHED || r.last("t2").GetState() != tFINISHED {
 			t.Errorf("the tasks are %v and %v", r.last("t1").GetState(), r.last("t2").GetState())
 		}
@@ -364,7 +365,7 @@ func TestFailedReattachDoesNotRestartTheWholePod(t *testing.T) {
 		r.wantRunning(3)
 		starts := r.starts.Load()
 		r.stopContainer(id, isolate.Exit{Code: 1})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(3)
 		if n := r.starts.Load() - starts; n != 1 {
 			t.Errorf("%d containers were restarted, want 1", n)

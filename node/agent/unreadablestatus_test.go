@@ -38,7 +38,7 @@ func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
 
 		r.checkCode.Store(0)
 		repair()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if got := r.agent.State().UnreadableContainers; got != 0 {
 			t.Errorf("%d containers are still reported as unreadable", got)
 		}
@@ -54,7 +54,7 @@ func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
 			t.Error("the standalone container has no PID")
 		}
 		r.checkCode.Store(1)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if r.connect(); r.last("t3").GetHealthy() {
 			t.Error("the custom executor's task is not checked")
 		}
@@ -70,7 +70,7 @@ func TestExitedContainerIsNoLongerReportedAsUnreadable(t *testing.T) {
 		id := r.container("t1")
 		r.restartWithUnreadableStatus()
 		r.stopContainer(id, isolate.Exit{})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if got := r.agent.State().UnreadableContainers; got != 0 {
 			t.Errorf("%d containers are still reported as unreadable", got)
 		}
@@ -82,11 +82,11 @@ func TestUnreadableStatusDoesNotExtendTheCompletionTime(t *testing.T) {
 		task := command("t1")
 		task.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(10 * time.Minute))}
 		r.launch(frameworkInfo(), task)
-		elapse(7 * time.Minute)
+		synctest.Sleep(7 * time.Minute)
 		r.restartWithUnreadableStatus()()
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(1)
-		elapse(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		r.wantRunning(0)
 	})
 }
@@ -115,11 +115,11 @@ func TestPortsAreWatchedAcrossAnUnreadableStatus(t *testing.T) {
 		r.kill()
 		failing.Store(true)
 		r.ready()
-		elapse(12 * time.Second)
+		synctest.Sleep(12 * time.Second)
 		failing.Store(false)
 		for _, listens := range []bool{false, true} {
 			open.Store(listens)
-			elapse(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			if r.settle(); tasklabel.PortStatusOf(r.last("t1")).Waiting == listens {
 				t.Errorf("listening: %v, but the status is %v", listens, r.last("t1"))
 			}
@@ -140,10 +140,10 @@ func TestRestartedTaskStaysMeasuredAfterAnUnreadableStatus(t *testing.T) {
 		id, measured := r.container("t1"), &meter{on: map[string]bool{}}
 		r.meter = measured
 		repair := r.restartWithUnreadableStatus()
-		elapse(time.Second)
+		synctest.Sleep(time.Second)
 		repair()
 		r.stopContainer(id, isolate.Exit{Code: 1})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if r.wantRunning(1); !measured.on[string(id)] {
 			t.Error("the restarted container is not measured")
 		}
@@ -160,10 +160,10 @@ func TestTaskThatIsRecoveredBeforeItsPodIsChecked(t *testing.T) {
 		held := make(chan struct{})
 		r.wrap = func(w *world) isolate.Driver { return heldPodDriver{w, held} }
 		r.start(0)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(2) // a check would not know the pod's addresses yet
 		close(held)
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.wantRunning(0)
 	})
 }
@@ -186,7 +186,7 @@ func TestTaskThatIsRecoveredBeforeItsPodKeepsItsAddress(t *testing.T) {
 		r.start(0)
 		r.connect()
 		r.exit("t1", isolate.Exit{})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		if last := r.last("t1"); last.GetState() != tFINISHED || len(last.GetContainerStatus().GetNetworkInfos()) != 1 {
 			t.Errorf("got %v, want TASK_FINISHED with the pod's network", last)
 		}
@@ -216,9 +216,9 @@ func TestFailedRestartOfAPodIsRetried(t *testing.T) {
 		r.cutOff()
 		r.broken.Store(true)
 		r.stopContainer(pod, isolate.Exit{Code: 1})
-		elapse(time.Minute)
+		synctest.Sleep(time.Minute)
 		r.broken.Store(false)
-		elapse(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		r.wantRunning(2)
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -81,8 +80,7 @@ func TestReplacedVolumeIsNotGivenToTasks(t *testing.T) {
 				}
 
 				restore()
-				time.Sleep(volumeCheckInterval)
-				synctest.Wait()
+				synctest.Sleep(volumeCheckInterval)
 				if n := r.agent.State().UnavailableVolumes; n != 0 {
 					t.Errorf("%d volumes are unavailable, want 0", n)
 				}

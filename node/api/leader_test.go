@@ -2,8 +2,6 @@ package api_test
 
 import (
 	"sync"
-	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -46,9 +44,4 @@ func subscribeCall() *scheduler.Call {
 		User: proto.String("u"), Name: proto.String("n"), Roles: []string{"a"},
 		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
 	}}}
-}
-
-func pass(d time.Duration) {
-	time.Sleep(d) // in virtual time
-	synctest.Wait()
 }

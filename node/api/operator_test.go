@@ -219,7 +219,7 @@ func TestOperatorStreamSurvivesFailover(t *testing.T) {
 		defer s.stop()
 		s.next()
 		w.views.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}})
-		pass(time.Minute) // a minute passes without a leader
+		synctest.Sleep(time.Minute) // a minute passes without a leader
 		if n := strings.Count(s.rec.Body.String(), "HEARTBEAT"); n < 4 {
 			t.Fatalf("got %d heartbeats in a minute without a leader, want at least 4", n)
 		}

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
@@ -332,8 +332,7 @@ func TestStreamHasHeartbeats(t *testing.T) {
 			defer close(done)
 			w.handler.ServeHTTP(rec, request("POST /api/v1/scheduler", subscribeJSON, jsonType).WithContext(ctx))
 		}()
-		time.Sleep(4*api.HeartbeatInterval + time.Second)
-		synctest.Wait()
+		synctest.Sleep(4*api.HeartbeatInterval + time.Second)
 		cancel()
 		<-done
 		if n := strings.Count(rec.Body.String(), `"HEARTBEAT"`); n != 5 {

@@ -75,7 +75,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 		c := p.Dial()
 		defer c.Close()
 		for range 3 {
-			pass(24 * time.Hour)
+			synctest.Sleep(24 * time.Hour)
 			const call = `{"type":"GET_HEALTH"}`
 			resp := rawRequest(t, c, fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(call), call))
 			if resp == nil || resp.StatusCode != 200 {
@@ -154,7 +154,7 @@ func TestBodyThatIsCutShort(t *testing.T) {
 func TestResponseMayOutlastBodyTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			pass(api.BodyTimeout + time.Second)
+			synctest.Sleep(api.BodyTimeout + time.Second)
 			if r.Context().Err() != nil {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
@@ -187,7 +187,7 @@ func TestReaderThatDoesNotReadLosesItsConnection(t *testing.T) {
 		if resp := rawRequest(t, other, health); resp == nil {
 			t.Fatal("a second client got no response while the first one was stalled")
 		}
-		pass(api.StreamWrite + time.Second)
+		synctest.Sleep(api.StreamWrite + time.Second)
 		if _, err := io.ReadAll(c); err == nil && time.Since(began) < api.StreamWrite {
 			t.Fatal("the server kept waiting for a stalled reader")
 		}
@@ -206,7 +206,7 @@ func TestSlowEventReaderIsCutOff(t *testing.T) {
 		if resp == nil || resp.StatusCode != 200 {
 			t.Fatalf("%+v", resp)
 		}
-		pass(api.HeartbeatInterval + api.StreamWrite + time.Second) // the first heartbeat blocks because the client does not read
+		synctest.Sleep(api.HeartbeatInterval + api.StreamWrite + time.Second) // the first heartbeat blocks because the client does not read
 		if n := w.gateway.Counts().Sessions; n != 0 {
 			t.Fatalf("%d sessions are still open, want 0", n)
 		}
@@ -224,7 +224,7 @@ func TestStreamOutlastsRequestTimeouts(t *testing.T) {
 			b, _ := io.ReadAll(resp.Body) // returns when the server stops
 			beats <- strings.Count(string(b), "HEARTBEAT")
 		}()
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		if n := w.gateway.Counts().Sessions; n != 1 {
 			t.Fatalf("got %d sessions after an hour, want 1", n)
 		}

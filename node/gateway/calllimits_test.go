@@ -224,6 +224,6 @@ func TestLeaderRetryAfterIsForwarded(t *testing.T) {
 			t.Errorf("the gateway counted %d throttled calls, want 1", n)
 		}
 		r.Close(s, nil)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/feature"
@@ -216,7 +216,7 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 		return nil, err
 	}
 	defer g.releasePermits(in, n)
-	s := newSession(uuid.NewString(), principal, call, g.memory)
+	s := newSession(uuid.New().String(), principal, call, g.memory)
 	s.authorization = AuthorizationOf(ctx)
 	err := g.whenConnected(ctx, func() error {
 		if err := g.up.Send(s.open()); err != nil {

@@ -111,7 +111,7 @@ func TestSubscribeTimesOut(t *testing.T) {
 		r.Connected(1)
 		got := r.subscribe(subscribeCall("", "a"))
 		id := r.one().GetSubscribe().GetSessionId()
-		pass(subscribeWait + time.Second)
+		synctest.Sleep(subscribeWait + time.Second)
 		if b := <-got; !errors.Is(b.err, ErrNoLeader) {
 			t.Fatalf("subscribing returned %+v, want ErrNoLeader", b)
 		}
@@ -225,7 +225,7 @@ func TestCallWaitsForALeader(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		got := r.call(callOf("F1", scheduler.Call_REVIVE))
 		r.none()
-		pass(leaderWait - time.Second)
+		synctest.Sleep(leaderWait - time.Second)
 		r.Connected(1)
 		r.reply(r.one().GetCall().GetCallId(), 202, "")
 		if a := <-got; a.err != nil || a.reply.Code != 202 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
@@ -62,7 +63,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 		r.event(s.ID, &scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{
 			ExecutorId: &mesos.ExecutorID{Value: proto.String("e1")}, AgentId: &mesos.AgentID{Value: proto.String("A1")}}})
 		printed(3, "e2", "t1")
-		pass(pendingFor + 1)
+		synctest.Sleep(pendingFor + 1)
 		printed(4, "t1")
 		status("t1", mesos.TaskState_TASK_KILLED)
 		printed(5)

@@ -42,7 +42,7 @@ func TestTasksWithoutStatusAreReportedToNewLeader(t *testing.T) {
 		r.done(acceptCall("F1", []string{"O1"}, []string{"heard", "unheard"}), 202)
 		r.done(acceptCall("F1", []string{"O1"}, []string{"refused"}), 400)
 		r.event(s.ID, updateEvent("heard"))
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		unanswered := r.call(acceptCall("F1", []string{"O3"}, []string{"unanswered"}))
 		synctest.Wait()
 		r.Disconnected()
@@ -119,10 +119,10 @@ func TestTasksOfRemoteStreamExpire(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.done(acceptCall("F9", []string{"O1"}, []string{"old"}), 202)
-		pass(pendingFor + time.Second)
+		synctest.Sleep(pendingFor + time.Second)
 		r.done(acceptCall("F9", []string{"O1"}, []string{"young"}), 202)
 		r.Disconnected()
-		pass(time.Hour) // pending tasks do not expire while there is no leader
+		synctest.Sleep(time.Hour) // pending tasks do not expire while there is no leader
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F9:[young]]" {
 			t.Fatalf("reported pending tasks %s, want only task \"young\" of framework F9", got)
@@ -137,7 +137,7 @@ func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 		r.Connected(1)
 		r.done(acceptCall("F1", []string{"O1"}, []string{"ended"}), 202)
 		r.session("F1", "a")
-		pass(time.Hour)
+		synctest.Sleep(time.Hour)
 		r.Disconnected()
 		r.up.take()
 		r.Connected(2)

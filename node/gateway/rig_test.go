@@ -5,7 +5,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
@@ -235,9 +234,4 @@ func (r *rig) done(call *scheduler.Call, code uint32) {
 func bubble(t *testing.T, f func(t *testing.T, r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, newRig(t)) })
-}
-
-func pass(d time.Duration) {
-	time.Sleep(d) // in virtual time
-	synctest.Wait()
 }

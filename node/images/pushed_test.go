@@ -133,8 +133,7 @@ func (c *testCluster) push(via string) {
 // after lets time pass, and returns the live holders that the catalog lists. It checks that those hold the blobs.
 func (c *testCluster) after(d time.Duration) string {
 	c.t.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	var listed []string
 	for _, l := range c.List() {
 		listed = l.Nodes

@@ -47,7 +47,7 @@ func TestOnlyRepeatedHeartbeatsGoThroughTheMesh(t *testing.T) {
 			{"registration", upward("v"), time.Second, "link"},
 			{"first after the registration", agentHeartbeat(2), time.Second, "link"},
 		} {
-			pass(15 * time.Second)
+			synctest.Sleep(15 * time.Second)
 			via, meshInterval = "", step.meshInterval
 			if err := f.Send(step.m); err != nil || via != step.want {
 				t.Errorf("%s: sent via %q, %v; want %q", step.name, via, err, step.want)

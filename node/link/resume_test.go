@@ -56,7 +56,7 @@ func TestFollowerResumesFromItsLastPosition(t *testing.T) {
 				read(t, b)
 				for round := range 2 {
 					r.Apply(agentEvent(fmt.Sprint("while linked ", round)))
-					pass(c.pause)
+					synctest.Sleep(c.pause)
 					if c.nextMaster != "" {
 						r = largeReplica(fmt.Sprint(c.nextMaster, round), agents+1)
 						nodes.lead("a", c.term, r)
@@ -92,7 +92,7 @@ func TestTimerOfEarlierViewDoesNotDiscardLaterView(t *testing.T) {
 		if !resumes() {
 			t.Error("the saved view was discarded immediately, want it kept so that the follower can resume")
 		}
-		if pass(resumeFor); resumes() {
+		if synctest.Sleep(resumeFor); resumes() {
 			t.Errorf("the view is still saved after %v, want it discarded", resumeFor)
 		}
 	})

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
@@ -234,11 +233,6 @@ func wantStrings(t *testing.T, got []string, want ...string) {
 	if !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
-}
-
-func pass(d time.Duration) {
-	time.Sleep(d) // in virtual time
-	synctest.Wait()
 }
 
 func agentEvent(id string) *protocol.ViewEvent {

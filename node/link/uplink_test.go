@@ -54,7 +54,7 @@ func TestIdleLinkStaysUp(t *testing.T) {
 		w.peers["a"] = &port{term: 1}
 		w.compass.point("a", 1)
 		w.wantLink(1)
-		pass(10 * writeTimeout)
+		synctest.Sleep(10 * writeTimeout)
 		w.wantLink(1)
 	})
 }
@@ -63,22 +63,22 @@ func TestUplinkFollowsLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		a, b := &port{term: 1}, &port{term: 2}
 		w.peers["a"], w.peers["b"] = a, b
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.wantNone()
 		w.compass.point("a", 1)
 		w.wantLink(1)
 		w.compass.point("b", 2)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		w.wantLink(2)
 		if _, _, closed := a.state(); len(closed) != 1 {
 			t.Fatalf("the deposed leader's end of the link was closed %d times, want 1", len(closed))
 		}
 		w.local.term = 3
 		w.compass.point(self, 3)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		w.wantLink(3)
 		w.compass.point("b", 2) // a stale announcement
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		w.wantLink(3)
 	})
 }
@@ -93,7 +93,7 @@ func TestSameLeaderInANewTermIsANewLink(t *testing.T) {
 		a.term = 4
 		a.mu.Unlock()
 		w.compass.point("a", 4)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		w.wantLink(2)
 	})
 }
@@ -104,7 +104,7 @@ func TestLeaderThatIsAheadOfTheDirectoryKeepsItsLink(t *testing.T) {
 		w.compass.point("a", 5)
 		w.wantLink(1)
 		w.compass.point("a", 7)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		w.wantLink(1)
 		if w.user.terms[0] != 7 {
 			t.Fatalf("the client received term %d, want 7", w.user.terms[0])
@@ -116,7 +116,7 @@ func TestImplausibleTermIsRejected(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.peers["a"] = &port{term: 5 + maxAhead + 1}
 		w.compass.point("a", 5)
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		if len(w.user.terms) > 0 {
 			t.Fatalf("the client was connected with terms %d, want no connection to a leader with an implausible term",
 				w.user.terms)
@@ -128,7 +128,7 @@ func TestLeaderOfAnOlderTermIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.peers["a"] = &port{term: 4}
 		w.compass.point("a", 5)
-		pass(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		w.wantNone()
 	})
 }
@@ -139,14 +139,14 @@ func TestUplinkRetriesUntilLeaderIsReady(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {
 				w.peers["a"] = &port{}
 				w.compass.point(where, 5)
-				pass(5 * time.Second)
+				synctest.Sleep(5 * time.Second)
 				w.wantNone()
 				for _, p := range []*port{w.local, w.peers["a"]} {
 					p.mu.Lock()
 					p.term = 5
 					p.mu.Unlock()
 				}
-				pass(3 * backoffLast)
+				synctest.Sleep(3 * backoffLast)
 				w.wantLink(1)
 			})
 		})
@@ -158,13 +158,13 @@ func TestUplinkRetriesUntilLeaderIsReady(t *testing.T) {
 func TestBackoffResetsForNewLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.compass.point("gone", 1)
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.compass.point(self, 2)
-		pass(backoffFirst / 2)
+		synctest.Sleep(backoffFirst / 2)
 		w.local.mu.Lock()
 		w.local.term = 2
 		w.local.mu.Unlock()
-		pass(2 * backoffFirst)
+		synctest.Sleep(2 * backoffFirst)
 		w.wantLink(1)
 	})
 }
@@ -174,9 +174,9 @@ func TestFrozenLeaderIsLeftWhenAnotherLeads(t *testing.T) {
 		w.frozen["a"] = true
 		w.peers["b"] = &port{term: 2}
 		w.compass.point("a", 1)
-		pass(time.Second) // the handshake is in progress
+		synctest.Sleep(time.Second) // the handshake is in progress
 		w.compass.point("b", 2)
-		pass(100 * time.Millisecond)
+		synctest.Sleep(100 * time.Millisecond)
 		w.wantLink(1)
 	})
 }
@@ -199,9 +199,9 @@ func TestLeaderThatFreezesIsNoticed(t *testing.T) {
 		if err := w.uplink.Send(upward("x")); err != nil {
 			t.Fatal(err)
 		}
-		pass(writeTimeout - time.Second)
+		synctest.Sleep(writeTimeout - time.Second)
 		w.wantLink(1)
-		pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		w.wantNone()
 		there.Close()
 	})
@@ -232,7 +232,7 @@ func TestLeaderChangeInterruptsBlockedWrite(t *testing.T) {
 		}
 		synctest.Wait() // the write blocks
 		w.compass.point("b", 2)
-		pass(100 * time.Millisecond)
+		synctest.Sleep(100 * time.Millisecond)
 		w.wantLink(2)
 	})
 }
@@ -258,7 +258,7 @@ func TestSlowLeaderClosesLink(t *testing.T) {
 					t.Fatal("Send() on a closed link succeeded, want an error")
 				}
 				close(p.blocked)
-				pass(time.Second)
+				synctest.Sleep(time.Second)
 				w.wantLink(2)
 			})
 		})
@@ -312,7 +312,7 @@ func TestLeaderCloseDeliversQueuedMessages(t *testing.T) {
 				if err := d.Send(downward("late")); !errors.Is(err, ErrClosed) {
 					t.Fatalf("Send after Close: got %v, want ErrClosed", err)
 				}
-				pass(time.Second)
+				synctest.Sleep(time.Second)
 				w.wantLink(2)
 				_, _, got := w.user.state()
 				wantStrings(t, got, "one", "two", "refused")
@@ -331,7 +331,7 @@ func TestReceiveErrorClosesLink(t *testing.T) {
 		if err := p.down().Send(downward("x")); err != nil {
 			t.Fatal(err)
 		}
-		pass(time.Second)
+		synctest.Sleep(time.Second)
 		if _, _, closed := p.state(); len(closed) != 1 {
 			t.Fatalf("the leader's end of the link was closed %d times, want 1", len(closed))
 		}
@@ -487,13 +487,13 @@ func TestLargeMessageOnSlowLinkDoesNotTimeOut(t *testing.T) {
 		p := &port{term: 1}
 		w.peers["a"] = p
 		w.compass.point("a", 1)
-		pass(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		w.wantLink(1)
 		large := strings.Repeat("x", 2<<20)
 		if err := w.uplink.Send(upward(large)); err != nil {
 			t.Fatal(err)
 		}
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.wantLink(1)
 		if _, got, _ := p.state(); len(got) != 1 || got[0] != large {
 			t.Fatalf("received %d messages, want only the large one", len(got))

@@ -269,7 +269,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				n.Observe(Position{Term: 3, Published: 3})
 				got := make(chan []string, 1)
 				go func() { got <- read(t, n) }()
-				pass(time.Second)
+				synctest.Sleep(time.Second)
 				if len(got) > 0 {
 					t.Fatalf("the read returned %q, want it to wait until the view includes the last received update",
 						<-got)
@@ -279,7 +279,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 
 				n.Observe(Position{Term: 4, Published: 1})
 				go func() { got <- read(t, n) }()
-				pass(time.Second)
+				synctest.Sleep(time.Second)
 				if len(got) > 0 {
 					t.Fatalf("the read returned %q from an old leader, want it to wait for the new leader's view",
 						<-got)
@@ -298,12 +298,12 @@ func TestReplicaIsKeptOnlyWhileItIsRead(t *testing.T) {
 		c := newCluster(t)
 		c.lead("a", 1, completeReplica("x"))
 		b := c.node("b")
-		pass(time.Minute)
+		synctest.Sleep(time.Minute)
 		if c.open() != 0 {
 			t.Fatal("a link to the leader was opened although nothing reads the view, want no link")
 		}
 		wantStrings(t, read(t, b), "x")
-		pass(2 * idleAfter)
+		synctest.Sleep(2 * idleAfter)
 		wantStrings(t, read(t, b), "x")
 		if c.open() != 2 {
 			t.Fatalf("opened %d streams to the leader for two reads separated by an idle period, want 2", c.open())
@@ -320,7 +320,7 @@ func TestReaderThatWaitsOutlivesAChangeOfLeader(t *testing.T) {
 				b := c.node("b")
 				got := make(chan []string, 1)
 				go func() { got <- read(t, b) }()
-				pass(time.Second)
+				synctest.Sleep(time.Second)
 				c.lead(next, 2, completeReplica("new"))
 				wantStrings(t, <-got, "new")
 			})
@@ -406,11 +406,11 @@ func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 		reported.Go(func() {
 			for i := range uint64(200) {
 				b.Observe(Position{Term: 1, Published: i + 30})
-				pass(100 * time.Millisecond)
+				synctest.Sleep(100 * time.Millisecond)
 				r.Apply(agentEvent(fmt.Sprint(i)))
 			}
 		})
-		pass(time.Millisecond)
+		synctest.Sleep(time.Millisecond)
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := b.Snapshot(soon); !errors.Is(err, ErrViewPending) {

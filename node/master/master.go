@@ -9,8 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/node/link"
 	"muster/node/master/recording"
@@ -87,7 +86,7 @@ func (m *Master) StepCount() uint64 { return m.steps.Load() }
 
 // Lead runs the core, starting from the replicated state in facts, until ctx is canceled.
 func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	cfg := m.cfg.Core
 	cfg.MasterID, cfg.Term, cfg.Elected, cfg.Info = id, term, m.cfg.WallClock(), m.cfg.Info(id)
 	cfg.Seed = term

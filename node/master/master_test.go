@@ -120,8 +120,7 @@ func TestUnresponsiveAgentIsMarkedUnreachable(t *testing.T) {
 		if r.quorum.proposed(unreachable) {
 			t.Fatal("an agent that sends heartbeats was marked unreachable")
 		}
-		time.Sleep(80 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(80 * time.Second)
 		if !r.quorum.proposed(unreachable) || len(r.view().Agents()) != 0 || len(r.view().UnreachableAgents()) != 1 {
 			t.Fatal("an unresponsive agent was not marked unreachable")
 		}

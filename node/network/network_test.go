@@ -61,8 +61,7 @@ func runCluster(t *testing.T, test func(*testCluster)) {
 
 // settle advances virtual time until all pending builds and retries have run.
 func (c *testCluster) settle() {
-	time.Sleep(2 * time.Minute)
-	synctest.Wait()
+	synctest.Sleep(2 * time.Minute)
 }
 
 // elect starts a new leadership term. The leader's view contains the test framework and the given events.

@@ -149,8 +149,7 @@ func TestWorkersSwitchToTheWholeMapGraduallyEvenAfterReconnecting(t *testing.T) 
 			}
 		}
 		wantWhole := func(when string, wait time.Duration, least, most int) {
-			time.Sleep(wait)
-			synctest.Wait()
+			synctest.Sleep(wait)
 			n := len(slices.DeleteFunc(slices.Clone(workers), func(f *Follower) bool { return mapOf(f).Scope != nil }))
 			if n < least || n > most {
 				c.Errorf("%s, %d workers have the whole map, want %d to %d", when, n, least, most)

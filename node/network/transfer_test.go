@@ -90,8 +90,7 @@ func TestWorkersAndIngressNodesHaveSeparateTransferLimits(t *testing.T) {
 			limit.SetLimit(transferChunk)
 			limit.SetBurst(transferChunk)
 			c.addGroups(groups)
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			hasUpdate := func(f *Follower) bool { return mapOf(f).Scope == nil && len(mapOf(f).Groups) == groups }
 			for name, f := range nodes {
 				if hasUpdate(f) == (name == limited) {

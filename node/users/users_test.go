@@ -151,8 +151,7 @@ func TestWatchEndsOnlyAffectedRequests(t *testing.T) {
 		must(t, errors.Join(err, s.RevokeToken(t.Context(), "revoked", issued["revoked"].ID),
 			s.Remove(t.Context(), "removed", false), s.Set(t.Context(), "demoted", acl.Grant{Role: acl.Viewer}),
 			r.Sync(t.Context(), c.fetch)))
-		time.Sleep(2 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Minute)
 		for name, i := range issued {
 			_, got := ended.Load(name)
 			_, _, err := r.Table().Verify(i.Token, time.Now())

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/opt"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -106,11 +106,10 @@ func parseEntry(b []byte) (v client.Variable, err error) {
 		case entryName:
 			v.Name = string(value)
 		case entryUUID:
-			id, err := uuid.FromBytes(value)
-			if err != nil {
+			if len(value) != len(uuid.UUID{}) {
 				return v, errEntry
 			}
-			v.Version = id.String()
+			v.Version = uuid.UUID(value).String()
 		case entryValue:
 			v.Value = value
 		}

@@ -15,6 +15,7 @@ func FuzzEntries(f *testing.F) {
 		f.Fatalf("%q, %v", mesos, err)
 	}
 	f.Add(mesos)
+	f.Add([]byte("\x12\x01x")) // the UUID is too short
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := parseEntry(b)
 		if err != nil {

@@ -6,8 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/node/client"
 )
@@ -134,7 +133,7 @@ func (s *State) do(ctx context.Context, method string, p Parameters, out *callba
 	case "store":
 		v := variable(p)
 		read := v.Version
-		v.Version = uuid.NewString()
+		v.Version = uuid.New().String()
 		stored, err := s.store.set(ctx, v, read)
 		if stored {
 			out.variable(v)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/mattn/go-shellwords"
 	"github.com/spf13/cobra"
 
@@ -47,7 +47,7 @@ func runCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return (&oneOffRun{update: u, flags: f, on: on, suffix: "run-" + uuid.NewString()[:8]}).run()
+		return (&oneOffRun{update: u, flags: f, on: on, suffix: "run-" + uuid.New().String()[:8]}).run()
 	}
 	c := cli.ServiceCommand("run [flags] SERVICE [COMMAND [ARG…]]", "Run a one-off command with a service's definition",
 		cobra.MinimumNArgs(1), run)

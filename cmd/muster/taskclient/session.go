@@ -9,8 +9,8 @@ import (
 	"os"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -101,7 +101,7 @@ func (s Session) command() *mesos.CommandInfo {
 }
 
 func (c Container) newSessionID() *mesos.ContainerID {
-	return &mesos.ContainerID{Value: new(uuid.NewString()), Parent: c.id}
+	return &mesos.ContainerID{Value: new(uuid.New().String()), Parent: c.id}
 }
 
 // InterruptGrace is how long an interrupted one-off command gets to exit.

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
@@ -439,7 +439,7 @@ func (r *run) fill(p *offerPlan, most int) {
 		name := r.waiting[0]
 		r.waiting = r.waiting[1:]
 		p.free = p.free.Sub(need)
-		id := name + "." + uuid.NewString()[:8]
+		id := name + "." + uuid.New().String()[:8]
 		r.tasks[id] = &runTask{name: name, host: p.offer.GetHostname(), done: make(chan struct{}), agent: p.offer.GetAgentId().GetValue()}
 		p.tasks = append(p.tasks, &mesos.TaskInfo{
 			Name: &name, TaskId: &mesos.TaskID{Value: &id}, AgentId: p.offer.GetAgentId(),

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha1"
 	"crypto/sha256"
 	"debug/buildinfo"
 	"encoding/json"
@@ -12,8 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 const releaseRef = "release"
@@ -92,8 +92,8 @@ func (b *bill) addWebUI(lockFile string) error {
 	}
 	b.add(releaseRef, component{Ref: ref, Type: "application", Name: ref, Version: b.version})
 	for path, p := range lock.Packages {
-		if i := strings.LastIndex(path, directory); i >= 0 && !p.Dev {
-			b.add(ref, library("npm", path[i+len(directory):], p.Version))
+		if _, name, found := strings.CutLast(path, directory); found && !p.Dev {
+			b.add(ref, library("npm", name, p.Version))
 		}
 	}
 	return nil
@@ -110,9 +110,19 @@ func (b *bill) document() any {
 	byRef := func(x, y component) int { return cmp.Compare(x.Ref, y.Ref) }
 	release := component{Ref: releaseRef, Type: "application", Name: "muster", Version: b.version}
 	components := slices.SortedFunc(maps.Values(b.components), byRef)
-	serial := uuid.NewSHA1(uuid.NameSpaceURL, fmt.Append(nil, release, components, dependencies))
+	serial := contentUUID(fmt.Append(nil, release, components, dependencies))
 	return object{
 		"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "metadata": object{"component": release},
-		"components": components, "dependencies": dependencies, "serialNumber": serial.URN(),
+		"components": components, "dependencies": dependencies, "serialNumber": "urn:uuid:" + serial.String(),
 	}
+}
+
+// contentUUID returns the name-based UUID of content (RFC 9562, version 5), so that a bill is reproducible.
+func contentUUID(content []byte) uuid.UUID {
+	urlNamespace := uuid.MustParse("6ba7b811-9dad-11d1-80b4-00c04fd430c8")
+	sum := sha1.Sum(append(urlNamespace[:], content...))
+	id := uuid.UUID(sum[:16])
+	id[6] = id[6]&0x0f | 0x50 // version
+	id[8] = id[8]&0x3f | 0x80 // variant
+	return id
 }

@@ -31,6 +31,14 @@ func TestBillListsShippedPackagesButNoBuildTools(t *testing.T) {
 	}
 }
 
+// The expected value is that of Python's uuid.uuid5(uuid.NAMESPACE_URL, "muster").
+func TestContentUUIDIsVersion5(t *testing.T) {
+	const want = "dfd8d305-8554-5d0f-8e33-4823bae1d094"
+	if got := contentUUID([]byte("muster")).String(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestSerialNumberDependsOnlyOnTheContent(t *testing.T) {
 	serial := func(glibc string) string {
 		b := newBill("1.0.0")

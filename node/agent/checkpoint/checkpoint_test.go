@@ -469,8 +469,7 @@ func TestFailedWriteIsRetried(t *testing.T) {
 				tried, done)
 		}
 		f.set(nil, nil)
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if !done || appended != nil {
 			t.Errorf("after the disk recovered, Append() completed = %t with error %v; want true and nil",
 				done, appended)

@@ -43,10 +43,10 @@ func (s *FreezeTracker) FrozenSince(id string, then time.Time) bool {
 		if at, ok := s.thawed[id]; s.frozen[id] || ok && !at.Before(then) {
 			return true
 		}
-		outer := strings.LastIndexByte(id, '.')
-		if outer < 0 {
+		outer, _, nested := strings.CutLast(id, ".")
+		if !nested {
 			return false
 		}
-		id = id[:outer]
+		id = outer
 	}
 }

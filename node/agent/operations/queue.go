@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/inventory"

@@ -22,8 +22,7 @@ func TestNodesSaveTheirHistoryAtDifferentTimes(t *testing.T) {
 			r.launch(frameworkInfo(), command("web"))
 			_, stop := r.oversubscribeWith(g, g.machine, Config{})
 			defer stop()
-			for ; time.Since(began) < 2*telemetry.StepLen; time.Sleep(time.Second) {
-				synctest.Wait()
+			for ; time.Since(began) < 2*telemetry.StepLen; synctest.Sleep(time.Second) {
 				if _, err := os.Stat(r.file()); err == nil {
 					firstSaves[time.Since(began)] = true
 					return

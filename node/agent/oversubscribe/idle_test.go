@@ -75,8 +75,7 @@ func TestEmptyNodeRarelyReadsTheMachineAndSavesNothing(t *testing.T) {
 			return g.machine()
 		}, Config{})
 		defer stop()
-		time.Sleep(11 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(11 * time.Minute)
 		if n := reads.Load(); n < 20 || n > 24 {
 			t.Errorf("the machine was read %d times in 11 minutes, want 22", n)
 		}
@@ -84,8 +83,7 @@ func TestEmptyNodeRarelyReadsTheMachineAndSavesNothing(t *testing.T) {
 			t.Errorf("a node without tasks saved its history: %v", err)
 		}
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
-		time.Sleep(telemetry.StepLen)
-		synctest.Wait()
+		synctest.Sleep(telemetry.StepLen)
 		if _, err := os.Stat(r.file()); err != nil {
 			t.Errorf("the task's history was not saved: %v", err)
 		}

@@ -29,8 +29,7 @@ func TestSandboxesAreScannedOnceInARetentionPeriod(t *testing.T) {
 		expectAt := func(hour int64, want GCStats) {
 			t.Helper()
 			hours.Store(hour)
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			if got := c.Stats(); got != want {
 				t.Errorf("after %d hours: got %+v, want %+v", hour, got, want)
 			}

@@ -2,8 +2,7 @@ package workload
 
 import (
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/isolate"
 	"muster/node/agent/checkpoint"
@@ -13,7 +12,7 @@ import (
 )
 
 func addLabeledTask(w *Workload, service, key, value string) *Task {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	t := &Task{
 		Key: checkpoint.Key{Task: service + ".instance-" + id + "._app.1"}, Phase: Running, Executor: &Executor{},
 		Framework: NewFramework("f", &mesos.FrameworkInfo{Name: new("marathon"), Principal: new(acl.BuiltInPrincipal)}),

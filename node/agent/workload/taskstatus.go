@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"

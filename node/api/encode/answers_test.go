@@ -40,8 +40,7 @@ func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 		if !kept() {
 			t.Error("the response was evicted from the cache too early")
 		}
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if kept() {
 			t.Error("the response was never evicted from the cache")
 		}
@@ -165,8 +164,7 @@ func TestAnswerStaysValidUntilDone(t *testing.T) {
 		if made != changed {
 			t.Errorf("encoded %d response parts, want only the %d that changed", made, changed)
 		}
-		time.Sleep(keepParts + time.Second)
-		synctest.Wait()
+		synctest.Sleep(keepParts + time.Second)
 		for i, body := range bodies {
 			if got := string(slices.Concat(body...)); got != wants[i] {
 				t.Errorf("the body of response %d changed while it was still in use", i)

@@ -97,12 +97,6 @@ func (w *world) failOver() {
 	synctest.Wait()
 }
 
-// advance lets virtual time pass. A round that is due at the same instant finishes before the test continues.
-func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func (w *world) edit(name string, change func(*fakeNode)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -173,7 +167,7 @@ func (w *world) call(method, path, body string) []byte {
 // expect lets the rollout settle. It checks the states of the nodes, and how many have restarted since the last call.
 func (w *world) expect(restarts int, states string) {
 	w.Helper()
-	advance(4 * time.Minute)
+	synctest.Sleep(4 * time.Minute)
 	var r profile.Rollout
 	w.check(json.Unmarshal(w.call("GET", "/rollout", ""), &r))
 	var got []string

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/node/feature/featuretest"
@@ -24,10 +25,10 @@ func TestLockedKeyFreezesTheRollout(t *testing.T) {
 		w.useKey(1)
 		w.call("PUT", `/profiles/p?rollout={"waves":[{"percent":20,"manual":true},{"percent":40,"manual":true}]}`,
 			`{"values": {"executor_environment_variables": "{\"PASSWORD\":\"hunter2\"}"}}`)
-		advance(time.Hour)
+		synctest.Sleep(time.Hour)
 		w.check(w.act(waves.Promote))
 		control := func() waves.Control {
-			advance(time.Hour)
+			synctest.Sleep(time.Hour)
 			v, err := w.feature.cfg.Rollouts.View(waves.Settings)
 			w.check(err)
 			return v.Control

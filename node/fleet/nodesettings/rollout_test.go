@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/node/agent/state"
@@ -28,7 +29,7 @@ func TestRolloutSurvivesFailoversAndThenIdles(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.setZone("z")
 		for range 20 {
-			advance(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 			w.failOver()
 		}
 		w.expect(5, "")
@@ -79,7 +80,7 @@ func TestFailureStopsRolloutUntilAnAdminActs(t *testing.T) {
 func TestEditDuringRolloutStartsWithOneNodeAgain(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.setZone("good")
-		advance(15 * time.Second) // c and d are on trial
+		synctest.Sleep(15 * time.Second) // c and d are on trial
 		w.edit("b", func(n *fakeNode) { n.reverts = true })
 		w.setZone("bad")
 		w.expect(4, stoppedAtB)
@@ -101,7 +102,7 @@ func TestBusyVoterWaitsForTheQuorum(t *testing.T) {
 		w.edit("b", func(n *fakeNode) { n.votes, n.busy = true, true })
 		w.edit("c", func(n *fakeNode) { n.votes = true })
 		w.setZone("z")
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.edit("c", func(n *fakeNode) { n.offline = true })
 		w.edit("b", func(n *fakeNode) { n.busy = false })
 		w.expect(2, "a:pending b:pending c:offline")
@@ -115,7 +116,7 @@ func TestRepeatedOrderWaitsForTheQuorum(t *testing.T) {
 		w.edit("b", func(n *fakeNode) { n.votes, n.dropsOrders = true, true })
 		w.edit("c", func(n *fakeNode) { n.votes = true })
 		w.setZone("z")
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.edit("c", func(n *fakeNode) { n.offline = true })
 		w.edit("b", func(n *fakeNode) { n.dropsOrders = false })
 		w.expect(2, "a:pending b:pending c:offline")
@@ -127,7 +128,7 @@ func TestRepeatedOrderWaitsForTheQuorum(t *testing.T) {
 func TestLostContactStopsNothing(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.setZone("z")
-		advance(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		w.edit("b", func(n *fakeNode) { n.offline, n.old = true, true })
 		w.edit("c", func(n *fakeNode) { n.losesContact = true })
 		w.expect(6, "b:offline")
@@ -217,7 +218,7 @@ func TestRestoredAttemptKeepsNewerSettings(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.edit("b", func(n *fakeNode) { n.busy = true })
 		w.setZone("z")
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.edit("b", func(n *fakeNode) { n.busy, n.Sources.Revision = false, "newer than the snapshot" })
 		w.expect(0, stoppedAtB)
 		w.call("POST", "/rollout/retry", "")

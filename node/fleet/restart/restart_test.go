@@ -104,12 +104,6 @@ func (w *world) failOver() {
 	synctest.Wait()
 }
 
-// advance lets virtual time pass. A round that is due at the same instant finishes before the test continues.
-func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func (w *world) edit(name string, change func(*fakeNode)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -166,7 +160,7 @@ func (w *world) request(path, body string, status int) {
 // expect lets the reboot settle, and checks its state and all restarts so far.
 func (w *world) expect(state waves.Status, restarts string) waves.Rollout {
 	w.Helper()
-	advance(4 * time.Minute)
+	synctest.Sleep(4 * time.Minute)
 	v, err := w.coordinator.View(waves.Reboot)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -184,7 +178,7 @@ func TestEachNodeRebootsOnceDespiteFailovers(t *testing.T) {
 		w.request("reboot", all, http.StatusOK)
 		w.request("reboot", all, http.StatusConflict)
 		for range 50 {
-			advance(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 			w.failOver()
 		}
 		w.expect(waves.Complete, "abxyz")
@@ -251,7 +245,7 @@ func TestVotersOfDifferentRolloutsRestartInTurn(t *testing.T) {
 		simulate(t, func(w *world) {
 			w.request("restart", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
 			w.request("reboot", `{"selector": {"nodes": ["y"]}}`, http.StatusOK)
-			if advance(downtime / 4); cancel {
+			if synctest.Sleep(downtime / 4); cancel {
 				w.request("restart/cancel", "", http.StatusOK)
 			}
 			w.expect(waves.Complete, "xy")
@@ -262,7 +256,7 @@ func TestVotersOfDifferentRolloutsRestartInTurn(t *testing.T) {
 func TestPauseAndRecoveryHoldReboot(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.request("reboot", all, http.StatusOK)
-		advance(downtime / 4)
+		synctest.Sleep(downtime / 4)
 		w.request("reboot/pause", "", http.StatusOK)
 		w.failOver()
 		w.expect(waves.Paused, "a")
@@ -281,7 +275,7 @@ func TestRebootLeavesOutRebootedExpiredAndOptedOutNodes(t *testing.T) {
 		w.request("reboot", all, http.StatusOK)
 		w.expect(waves.AwaitingOffline, "yz")
 		w.edit("a", func(n *fakeNode) { n.offline, n.booted = false, time.Now().Add(-time.Minute) })
-		advance(maxOffline)
+		synctest.Sleep(maxOffline)
 		w.edit("b", func(n *fakeNode) { n.offline = false })
 		if r := w.expect(waves.Complete, "yz"); !slices.Equal(r.Names(waves.Skipped), []string{"b", "x"}) {
 			w.Errorf("got %+v", r)
@@ -296,17 +290,17 @@ func TestOfflineNodeKeepsItsWindowAndBlocksNoReboot(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.edit("a", func(n *fakeNode) { n.offline = true })
 		w.request("reboot", `{"all": true, "rollout": {"window": {"start": "00:00", "end": "01:00"}}}`, http.StatusOK)
-		advance(22 * time.Hour)
+		synctest.Sleep(22 * time.Hour)
 		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
 		w.edit("a", func(n *fakeNode) { n.offline = false })
 		w.expect(waves.AwaitingWindow, "bxyzb")
 		w.request("reboot", `{"selector": {"nodes": ["x"]}, "rollout": {"window": {"start": "02:00", "end": "03:00"}}}`, http.StatusOK)
-		advance(2 * time.Hour)
+		synctest.Sleep(2 * time.Hour)
 		w.expect(waves.AwaitingWindow, "bxyzba")
 		w.request("reboot", `{"selector": {"nodes": ["b"]}, "rollout": {"waveSize": 9}}`, http.StatusConflict)
 		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
 		w.expect(waves.AwaitingWindow, "bxyzbab")
-		advance(2 * time.Hour)
+		synctest.Sleep(2 * time.Hour)
 		w.expect(waves.Complete, "bxyzbabx")
 	})
 }
@@ -314,7 +308,7 @@ func TestOfflineNodeKeepsItsWindowAndBlocksNoReboot(t *testing.T) {
 func TestSkippedVoterStaysBusyDuringSlowShutdown(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.request("reboot", `{"selector": {"nodes": ["x", "y"]}, "health_timeout": 300}`, http.StatusOK)
-		advance(downtime / 4)
+		synctest.Sleep(downtime / 4)
 		w.request("reboot/skip", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
 		w.expect(waves.Running, "x")
 		w.expect(waves.Complete, "xy")

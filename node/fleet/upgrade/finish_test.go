@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"muster/node/fleet/release"
 	"muster/node/fleet/trial"
@@ -132,7 +133,7 @@ func TestRollbackStopsWhenVoterCanNoLongerFollow(t *testing.T) {
 func TestUpgradeIsNotFinishedWhileNodesRestart(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
 		f.start()
-		advance(stepTime)
+		synctest.Sleep(stepTime)
 		f.request(http.MethodPost, "/finish", nil, "still running")
 		f.expect(waves.Complete, "a")
 	})

@@ -87,12 +87,6 @@ func (f *fakeFleet) elect() {
 	synctest.Wait()
 }
 
-// advance lets virtual time pass. A round that is due at the same instant finishes before the test continues.
-func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func (f *fakeFleet) join(name string) {
 	n := &fakeNode{fleet: f, Member: rollout.Member{
 		Node: selector.Node{Peer: name, Name: name}, Alive: true, InSync: true, Outdated: true,
@@ -268,7 +262,7 @@ func (f *fakeFleet) status() release.Status {
 // expect lets the upgrade settle, and checks its state and all restarts so far.
 func (f *fakeFleet) expect(state waves.Status, restarts string) release.Status {
 	f.t.Helper()
-	advance(10 * time.Minute)
+	synctest.Sleep(10 * time.Minute)
 	s := f.status()
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/node/feature"
@@ -20,7 +21,7 @@ func TestEachNodeRestartsOnceDespiteLeaderChanges(t *testing.T) {
 	simulate(t, "a b c d e v1 v2 v3", func(f *fakeFleet) {
 		f.start()
 		for range 100 {
-			advance(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 			f.elect()
 		}
 		f.expect(waves.Complete, "a, b c, d e, v1, v2, v3")
@@ -66,11 +67,11 @@ func TestFailureKeepsRestOfWaveFromRestarting(t *testing.T) {
 func TestOfflineAndNewNodesCatchUpWithoutPolling(t *testing.T) {
 	simulate(t, "a b", func(f *fakeFleet) {
 		f.start()
-		advance(stepTime / 2)
+		synctest.Sleep(stepTime / 2)
 		f.change(func() { f.node("a").Alive = false })
 		f.expect(waves.AwaitingOffline, "b")
 		f.change(func() { f.calls = 0 })
-		advance(time.Hour)
+		synctest.Sleep(time.Hour)
 		f.change(func() {
 			if f.node("a").Alive = true; f.calls > 1 {
 				f.t.Errorf("the idle leader made %d calls", f.calls)
@@ -89,7 +90,7 @@ func TestOfflineAndNewNodesCatchUpWithoutPolling(t *testing.T) {
 func TestVoterDoesNotRestartIfAnotherFailsDuringItsDownload(t *testing.T) {
 	simulate(t, "v1 v2 v3", func(f *fakeFleet) {
 		f.start()
-		advance(stepTime / 2)
+		synctest.Sleep(stepTime / 2)
 		f.change(func() { f.node("v3").Alive = false })
 		f.expect(waves.AwaitingQuorum, "")
 		f.change(func() { f.node("v3").Alive = true })
@@ -101,7 +102,7 @@ func TestNodesThatBecomeVotersInOneWaveRestartSeparately(t *testing.T) {
 	simulate(t, "a b c v1", func(f *fakeFleet) {
 		f.start()
 		for f.status().Count(release.Downloading) < 2 {
-			advance(pollInterval)
+			synctest.Sleep(pollInterval)
 		}
 		f.change(func() { f.node("b").Role, f.node("c").Role = waves.Voter, waves.Voter })
 		f.expect(waves.Complete, "a, b, c, v1")
@@ -112,9 +113,9 @@ func TestBusyVoterInstallsLaterIfQuorumAllows(t *testing.T) {
 	simulate(t, "v1 v2 v3", func(f *fakeFleet) {
 		f.node("v1").busy = true
 		f.start()
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.change(func() { f.node("v3").Alive = false })
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.change(func() { f.node("v1").busy = false })
 		f.expect(waves.AwaitingQuorum, "")
 		f.change(func() { f.node("v3").Alive = true })
@@ -125,7 +126,7 @@ func TestBusyVoterInstallsLaterIfQuorumAllows(t *testing.T) {
 func TestNodeThatVanishesWhileRestartingReportsWhenItReturns(t *testing.T) {
 	simulate(t, "a b", func(f *fakeFleet) {
 		f.start()
-		advance(2 * stepTime)
+		synctest.Sleep(2 * stepTime)
 		f.change(func() { f.node("a").Alive = false })
 		f.expect(waves.AwaitingOffline, "a, b")
 		f.change(func() { f.node("a").Alive = true })
@@ -157,7 +158,7 @@ func TestUpgradeStopsAfterRecoveryOrUseOfNewerFeatures(t *testing.T) {
 	for reason, facts := range map[string]rollout.Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: registry.NewestKind() + 1}} {
 		simulate(t, "a", func(f *fakeFleet) {
 			f.start()
-			advance(stepTime / 2)
+			synctest.Sleep(stepTime / 2)
 			f.change(func() { f.facts = facts })
 			if s := f.expect(waves.Stopped, ""); !strings.Contains(s.Reason, reason) {
 				f.t.Errorf("got %q, want %q", s.Reason, reason)
@@ -194,7 +195,7 @@ func TestRejectedAndCanceledRequestsRestartNothing(t *testing.T) {
 		f.unpushed = false
 		f.start()
 		f.request(http.MethodPut, "", validRequest(), "still running")
-		advance(stepTime / 2)
+		synctest.Sleep(stepTime / 2)
 		f.request(http.MethodDelete, "", nil, "")
 		f.expect(release.None, "")
 	})
@@ -231,7 +232,7 @@ func TestUpgradeStartsAgainIfSnapshotHasRestartingNode(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
 		f.node("a").busy = true
 		f.start()
-		advance(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.change(func() { f.facts.Epoch++ })
 		f.expect(waves.Stopped, "")
 		f.change(func() { f.node("a").busy = false })
@@ -266,10 +267,10 @@ func TestStoppedUpgradeIsNotReplacedWhileNodeRestarts(t *testing.T) {
 	simulate(t, "a b c", func(f *fakeFleet) {
 		f.node("b").busy, f.node("c").rollsBack = true, true
 		f.start()
-		advance(5 * stepTime)
+		synctest.Sleep(5 * stepTime)
 		f.change(func() { f.node("b").Alive = false })
 		for f.status().State != waves.Stopped {
-			advance(pollInterval)
+			synctest.Sleep(pollInterval)
 		}
 		f.request(http.MethodPut, "", validRequest(), "still running")
 	})
@@ -278,7 +279,7 @@ func TestStoppedUpgradeIsNotReplacedWhileNodeRestarts(t *testing.T) {
 func TestNodeDoesNotRestartDuringAnotherTrial(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
 		f.start()
-		advance(stepTime / 2)
+		synctest.Sleep(stepTime / 2)
 		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Pending, []string{""} })
 		f.expect(waves.Running, "")
 		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Confirmed, nil })
@@ -299,9 +300,9 @@ func TestRollbackReturnsOnlyUpgradedNodes(t *testing.T) {
 		f.node("c").Alive, f.node("current").Version = false, newVersion
 		f.start()
 		for f.status().Nodes[1].State != release.Restarting {
-			advance(pollInterval)
+			synctest.Sleep(pollInterval)
 		}
-		advance(stepTime / 2) // b is unpacking the release
+		synctest.Sleep(stepTime / 2) // b is unpacking the release
 		f.act(waves.Rollback)
 		f.change(func() {
 			f.node("c").Alive, f.node("b").Role, f.facts.Operations = true, waves.Standby, registry.NewestKind()

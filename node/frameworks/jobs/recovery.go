@@ -86,13 +86,13 @@ func (s *Scheduler) adoptUnownedTasks() {
 
 // parseTaskID is the inverse of newInstance.
 func parseTaskID(id string) (job, run string, due time.Time, ok bool) {
-	at := strings.LastIndex(id, "_")
-	run, _, _ = strings.Cut(id[at+1:], ".")
-	if at < 0 || len(run) != len(runIDLayout)+runIDLetters {
+	job, rest, found := strings.CutLast(id, "_")
+	run, _, _ = strings.Cut(rest, ".")
+	if !found || len(run) != len(runIDLayout)+runIDLetters {
 		return "", "", due, false
 	}
 	due, err := time.Parse(runIDLayout, run[:len(runIDLayout)])
-	return id[:at], run, due, err == nil
+	return job, run, due, err == nil
 }
 
 // adoptTask adds a reported task to its run, if the task was launched between the snapshot and the recovery.

@@ -59,8 +59,7 @@ func (l *fakeLeader) queue(calls ...*scheduler.Call) { l.put(calls) }
 
 // sentWithin returns how many of the calls were sent within the given time from the start.
 func (l *fakeLeader) sentWithin(limit time.Duration, calls ...*scheduler.Call) (n int) {
-	time.Sleep(limit)
-	synctest.Wait()
+	synctest.Sleep(limit)
 	for _, c := range calls {
 		if at, ok := l.sent.Load(c); ok && at.(time.Duration) <= limit {
 			n++

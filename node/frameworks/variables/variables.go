@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/node/feature"
 	"muster/offers/registry"
@@ -74,7 +73,7 @@ func Set(ctx context.Context, t *feature.Term, principal string, c Change) (View
 		return View{}, err
 	}
 	v := &registry.Variable{
-		Principal: &key.Principal, Space: &key.Space, Name: &key.Name, Value: c.Value, Version: []byte(cmp.Or(c.Version, uuid.NewString())),
+		Principal: &key.Principal, Space: &key.Space, Name: &key.Name, Value: c.Value, Version: []byte(cmp.Or(c.Version, uuid.New().String())),
 	}
 	return view(v), t.Commit(ctx, &registry.Op{Op: &registry.Op_StoreVariable{StoreVariable: &registry.StoreVariable{Variable: v, Replaces: []byte(c.Replaces)}}})
 }

@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -160,8 +159,7 @@ func TestKilledTaskCannotKeepRunningOrReturn(t *testing.T) {
 		a.command(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{
 			KillTask: &protocol.KillTask{FrameworkId: task.FrameworkId, TaskId: task.TaskId},
 		}})
-		time.Sleep(killTimeout)
-		synctest.Wait()
+		synctest.Sleep(killTimeout)
 		expectKilling := func(got mesos.TaskState) {
 			if w.Helper(); got != mesos.TaskState_TASK_KILLING {
 				w.Errorf("got %v, want TASK_KILLING", got)

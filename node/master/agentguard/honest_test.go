@@ -50,8 +50,7 @@ func runHonestWorker(w *world, random *rand.Rand) {
 		a.expectTasks(len(tasks), tasks...)
 	}
 	for step := 0; step < 40 && !w.Failed(); step++ {
-		time.Sleep(time.Duration(1+random.IntN(10)) * rosterInterval / 10)
-		synctest.Wait()
+		synctest.Sleep(time.Duration(1+random.IntN(10)) * rosterInterval / 10)
 		switch id := fmt.Sprint(step); random.IntN(9) {
 		case 0, 1:
 			tasks = append(tasks, a.launch(id, nil))

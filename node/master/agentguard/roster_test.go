@@ -11,8 +11,7 @@ import (
 )
 
 func awaitRosters() {
-	time.Sleep(rosterInterval)
-	synctest.Wait()
+	synctest.Sleep(rosterInterval)
 }
 
 func (n *testNode) expectTasks(want int, tasks ...*mesos.Task) {

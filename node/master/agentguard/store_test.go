@@ -173,8 +173,7 @@ func TestRemovedMemberIsDeletedWithinTerm(t *testing.T) {
 		}
 		time.Sleep(2 * rosterInterval)
 		w.commit(&registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new("removed")}}})
-		time.Sleep(2 * rosterInterval)
-		synctest.Wait()
+		synctest.Sleep(2 * rosterInterval)
 		term := w.guard.term.Load()
 		records, err := term.table.List()
 		w.check(err)

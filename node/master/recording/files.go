@@ -39,12 +39,12 @@ func partName(base string, part int) string { return fmt.Sprintf("%s.%03d%s", ba
 // splitName is the inverse of partName.
 func splitName(file string) (base string, part int, ok bool) {
 	rest, ok := strings.CutSuffix(file, extension)
-	dot := strings.LastIndexByte(rest, '.')
-	if !ok || dot < 0 {
+	base, number, found := strings.CutLast(rest, ".")
+	if !ok || !found {
 		return "", 0, false
 	}
-	part, err := strconv.Atoi(rest[dot+1:])
-	return rest[:dot], part, err == nil
+	part, err := strconv.Atoi(number)
+	return base, part, err == nil
 }
 
 func (f *files) name(part int) string { return filepath.Join(f.cfg.Dir, partName(f.base, part)) }

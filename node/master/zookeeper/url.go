@@ -24,8 +24,8 @@ func Parse(text string) (Location, error) {
 		return wrong("it does not begin with zk://")
 	}
 	var p Location
-	if at := strings.LastIndex(rest, "@"); at >= 0 {
-		p.auth, rest = rest[:at], rest[at+1:]
+	if auth, after, found := strings.CutLast(rest, "@"); found {
+		p.auth, rest = auth, after
 		if user, _, pair := strings.Cut(p.auth, ":"); !pair || user == "" {
 			return wrong("the part before @ is not user:secret")
 		}

@@ -73,8 +73,7 @@ func (r *rig) call(method, suffix, body string) string {
 func (r *rig) expect(down bool, d time.Duration, want string) {
 	r.t.Helper()
 	r.down.Store(down)
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	got := ""
 	for len(r.accepted) > 0 {
 		got += <-r.accepted

@@ -87,8 +87,7 @@ func startUpdater(t *testing.T, m *netmap.Map) *fakeNode {
 
 // after advances virtual time. It returns the total number of Apply calls and the most recently applied Spec.
 func (f *fakeNode) after(d time.Duration) (int, cluster.Spec) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	applied := f.applied.load()
 	return len(applied), applied[len(applied)-1]
 }

@@ -116,8 +116,7 @@ func TestGoogleTokensAreRevokedWhileTheKeyIsLocked(t *testing.T) {
 		r.wantUser(personal, "")
 
 		r.keys.locked.Store(false)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		r.wantStored("email=*@example.com hd=* email=bob@gmail.com")
 	})
 }

@@ -125,11 +125,11 @@ func (m *Lifecycle) updateUnavailability(a *cluster.Agent) {
 
 // hostOf returns the host part of an ip:port address.
 func hostOf(address string) string {
-	colon := strings.LastIndexByte(address, ':')
-	if colon < 0 {
+	host, _, found := strings.CutLast(address, ":")
+	if !found {
 		return address
 	}
-	return strings.Trim(address[:colon], "[]")
+	return strings.Trim(host, "[]")
 }
 
 // MaintenanceView returns the maintenance schedule and its status for the view.

@@ -77,15 +77,15 @@ func (a *Agent) apiURL() *mesos.URL {
 
 // agentURL returns the URL of an agent's API for use in offers, or nil if address is invalid.
 func agentURL(hostname, address string, tlsOnly bool) *mesos.URL {
-	colon := strings.LastIndexByte(address, ':')
-	if colon < 0 {
+	host, port, found := strings.CutLast(address, ":")
+	if !found {
 		return nil
 	}
-	n, err := strconv.ParseUint(address[colon+1:], 10, 16)
+	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
 		return nil
 	}
-	host := strings.Trim(address[:colon], "[]")
+	host = strings.Trim(host, "[]")
 	scheme := "http"
 	if tlsOnly {
 		scheme = "https"

@@ -108,9 +108,9 @@ var requests = map[string]proto.Message{
 // create identifies a volume by its name. To be predictable, the ID omits the name's suffix unless that is ambiguous.
 func (s *Storage) create(r *rpc.CreateVolumeRequest) proto.Message {
 	id := "vol/" + r.Name
-	if dash := strings.LastIndex(id, "-"); dash >= 0 && s.Volumes[id] == nil {
-		if v := s.Volumes[id[:dash]]; v == nil || v.Name == r.Name {
-			id = id[:dash]
+	if short, _, found := strings.CutLast(id, "-"); found && s.Volumes[id] == nil {
+		if v := s.Volumes[short]; v == nil || v.Name == r.Name {
+			id = short
 		}
 	}
 	if s.Volumes == nil {

@@ -134,9 +134,9 @@ func (x *mapIndex) resolveCompose(c *Container, name string, lookup serviceLooku
 // composeHosts returns the addresses of the services and containers that have a name, in all projects.
 func (x *mapIndex) composeHosts(c *Container, name string, lookup serviceLookup) map[*netmap.Service][]netip.Addr {
 	hosts, names := map[*netmap.Service][]netip.Addr{}, x.composeNames()
-	dash := strings.LastIndexByte(name, '-')
-	if number, err := strconv.Atoi(name[dash+1:]); err == nil && dash > 0 {
-		for _, s := range names.containers[name[:dash]] {
+	prefix, suffix, _ := strings.CutLast(name, "-")
+	if number, err := strconv.Atoi(suffix); err == nil && prefix != "" {
+		for _, s := range names.containers[prefix] {
 			hosts[s] = x.containerAddresses(c, s, number, lookup)
 		}
 	}

@@ -83,13 +83,13 @@ func (h *handler) fetchHost(x *mapIndex, name string) (*mapIndex, bool) {
 // fetchComposeInstance fetches the container PROJECT-SERVICE-NUMBER if its service is too large to be in the map.
 func (h *handler) fetchComposeInstance(x *mapIndex, name string) (*mapIndex, bool) {
 	host, _, _ := strings.Cut(name, ".")
-	dash := strings.LastIndexByte(host, '-')
-	number, err := strconv.Atoi(host[dash+1:])
-	if err != nil || dash < 0 {
+	prefix, suffix, _ := strings.CutLast(host, "-")
+	number, err := strconv.Atoi(suffix)
+	if err != nil {
 		return x, true
 	}
 	var keys []netmap.Key
-	for _, s := range x.composeNames().containers[host[:dash]] {
+	for _, s := range x.composeNames().containers[prefix] {
 		instance := strconv.Itoa(number-1) + "." + s.Name
 		if x.Coverage(s.Name) != netmap.AllBackends && len(x.addresses(instance)) == 0 {
 			keys = append(keys, netmap.NameKey(instance))

@@ -224,8 +224,7 @@ func TestSyncerSharesFilesAndKeepsThemWithoutLeader(t *testing.T) {
 		}
 		want := func(s *Syncer, hasCertificate bool, problem string) {
 			t.Helper()
-			time.Sleep(3 * syncInterval)
-			synctest.Wait()
+			synctest.Sleep(3 * syncInterval)
 			set, err := Load(s.cfg.Dir)
 			if err != nil || (set.Select("a.test", "file") != nil) != hasCertificate {
 				t.Errorf("has a certificate: %t (%v), want %t", !hasCertificate, err, hasCertificate)
