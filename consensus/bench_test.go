@@ -77,12 +77,12 @@ func propose1(q *Quorum, op *registry.Op) error {
 
 func agentOp(i int) *registry.Op {
 	info := &mesos.AgentInfo{
-		Id:       &mesos.AgentID{Value: proto.String(fmt.Sprint("agent-", i))},
-		Hostname: proto.String(fmt.Sprintf("host-%d.example.org", i)),
+		Id:       &mesos.AgentID{Value: new(fmt.Sprint("agent-", i))},
+		Hostname: new(fmt.Sprintf("host-%d.example.org", i)),
 	}
 	for _, name := range []string{"cpus", "mem", "disk"} {
 		info.Resources = append(info.Resources, &mesos.Resource{
-			Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(24)},
+			Name: new(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(24)},
 		})
 	}
 	return &registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{Agent: info}}}

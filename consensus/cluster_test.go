@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/proto"
 
 	"muster/consensus/elect"
 	"muster/isolate/isolatetest"
@@ -457,15 +456,15 @@ func propose(n *node, op *registry.Op) error {
 }
 
 func initOp() *registry.Op {
-	return &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: proto.String("test")}}}
+	return &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: new("test")}}}
 }
 
 func memberOp(id string) *registry.Op {
-	return &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: proto.String(id)}}}
+	return &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: new(id)}}}
 }
 
 func removeOp(id string) *registry.Op {
-	return &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(id)}}}
+	return &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new(id)}}}
 }
 
 // virtual runs a test in virtual time.

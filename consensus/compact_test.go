@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/registry"
 )
 
@@ -18,7 +16,7 @@ func TestLogIsCompactedBySize(t *testing.T) {
 	l := c.leader(time.Minute)
 	value := bytes.Repeat([]byte("x"), registry.MaxVariableSize/2)
 	for i := range largeLog/len(value) + trailingFew {
-		v := &registry.Variable{Name: proto.String("v"), Value: value, Version: []byte(fmt.Sprint(i))}
+		v := &registry.Variable{Name: new("v"), Value: value, Version: []byte(fmt.Sprint(i))}
 		op := &registry.Op{Op: &registry.Op_StoreVariable{StoreVariable: &registry.StoreVariable{Variable: v, Replaces: []byte(fmt.Sprint(i - 1))}}}
 		if err := propose(l, op); err != nil {
 			t.Fatal(err)

@@ -111,7 +111,7 @@ func (c *raftTransport) sendOnBoth(
 // connection before this node becomes the leader and needs it.
 func (c *raftTransport) ping(ctx context.Context, id raft.ServerID, term uint64) {
 	req := raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self)}, Term: term,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self), Term: term,
 	}
 	_, _ = c.sendHeartbeat(ctx, id, raft.ServerAddress(id), req) // an unreachable peer simply yields no sample
 }

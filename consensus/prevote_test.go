@@ -13,7 +13,7 @@ func newTestPreVotes() *preVotes {
 }
 
 func preVoteFrom(id string, lastIndex uint64) *raft.RequestPreVoteRequest {
-	return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id)}, LastLogIndex: lastIndex}
+	return &raft.RequestPreVoteRequest{ID: []byte(id), LastLogIndex: lastIndex}
 }
 
 // grants passes a granted pre-vote through p.review and reports whether it is still granted.
@@ -70,7 +70,7 @@ func TestPreVoteIsDeniedOnlyWhileAnElectionIsUnderWay(t *testing.T) {
 			time.AfterFunc(time.Millisecond, func() { p.finish(c, false) })
 		},
 		"voted for another": func(p *preVotes) {
-			request := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("c")}}
+			request := &raft.RequestVoteRequest{ID: []byte("c")}
 			p.review(request, &raft.RequestVoteResponse{Granted: true})
 		},
 	} {

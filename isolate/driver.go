@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"muster/isolate/egress"
@@ -380,12 +381,7 @@ func NeedsNetworkNamespace(c *mesos.ContainerInfo) bool {
 	if c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil {
 		return c.GetDocker().GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST
 	}
-	for _, n := range c.GetNetworkInfos() {
-		if RequestsNetwork(n) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.GetNetworkInfos(), RequestsNetwork)
 }
 
 // RequestsNetwork reports whether a NetworkInfo requests a container network. As in Mesos, an entry without a name

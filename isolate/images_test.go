@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/klauspost/compress/zstd"
-	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
 	"muster/isolate/image"
@@ -79,7 +78,7 @@ func (d *docker) run(name, arguments string, parameters ...string) string {
 	}
 	spec := isolate.Spec{
 		ID: isolate.ID(fmt.Sprint("c", d.n)), Sandbox: sandbox, Resources: resources, Env: []string{"PATH=/usr/bin:/bin", "HOME=" + isolate.SandboxPath}, User: "root",
-		Command: &mesos.CommandInfo{Shell: proto.Bool(false), Arguments: strings.Fields(arguments)}, Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: info},
+		Command: &mesos.CommandInfo{Shell: new(false), Arguments: strings.Fields(arguments)}, Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: info},
 	}
 	if _, err := d.driver.Start(d.t.Context(), spec); err != nil {
 		d.t.Errorf("%s: %v", name, err)
@@ -214,7 +213,7 @@ func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 			if text == "linux/OURS" {
 				says = "ours"
 			}
-			index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: look(v1.Config{Entrypoint: words("/look env OF"), Env: []string{"OF=" + says, "N=" + fmt.Sprint(n)}}), Descriptor: v1.Descriptor{Platform: p}})
+			index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: look(v1.Config{Entrypoint: words("/look env OF"), Env: []string{"OF=" + says, "N=" + fmt.Sprint(n)}}), Platform: p})
 		}
 		if got := d.run(r.PushIndex(fmt.Sprintf("index/%d:1", d.n), index), ""); got != "OF=ours" {
 			t.Errorf("%s: %s", name, got)

@@ -215,8 +215,8 @@ func (m team) checkReserves() {
 func (m team) checkUpgrade(n int) {
 	data := fmt.Sprint("the release number ", n)
 	tarball := release.Tarball{
-		Manifest: release.Manifest{Version: fmt.Sprint("99.0.", n), Architecture: runtime.GOARCH, Operations: registry.NewestKind()},
-		Digest:   digestOf(data), Size: int64(len(data)),
+		Version: fmt.Sprint("99.0.", n), Architecture: runtime.GOARCH, Operations: registry.NewestKind(),
+		Digest: digestOf(data), Size: int64(len(data)),
 	}
 	body, err := json.Marshal(release.Request{Tarballs: []release.Tarball{tarball}})
 	m.must(err)

@@ -42,9 +42,9 @@ func (n *Node) masterInfo(id string) *mesos.MasterInfo {
 	address := n.cfg.MasterAddress()
 	ip, port := config.HostPort(address)
 	return &mesos.MasterInfo{
-		Id: &id, Ip: proto.Uint32(networkOrder(ip)), Port: proto.Uint32(uint32(port)),
-		Pid: proto.String("master@" + address), Hostname: proto.String(n.cfg.Hostname), Version: proto.String(mesos.Version),
-		Address: &mesos.Address{Hostname: proto.String(n.cfg.Hostname), Ip: proto.String(ip), Port: proto.Int32(int32(port))},
+		Id: &id, Ip: new(networkOrder(ip)), Port: new(uint32(port)),
+		Pid: new("master@" + address), Hostname: new(n.cfg.Hostname), Version: proto.String(mesos.Version),
+		Address: &mesos.Address{Hostname: new(n.cfg.Hostname), Ip: new(ip), Port: new(int32(port))},
 		Domain:  n.domain(),
 		// QUOTA_V2 is supported but not listed, because mesos-go cannot parse a JSON SUBSCRIBED event that contains an
 		// unknown enum value.
@@ -73,7 +73,7 @@ func (n *Node) domain() *mesos.DomainInfo {
 		return nil
 	}
 	return &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
-		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: proto.String(n.cfg.Region)},
-		Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: proto.String(n.cfg.Zone)},
+		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: new(n.cfg.Region)},
+		Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: new(n.cfg.Zone)},
 	}}
 }

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/membership"
 	"muster/offers/registry"
 	"muster/p2p/identity"
@@ -65,7 +63,7 @@ func TestRemovingMemberMarksAgentGone(t *testing.T) {
 	eventually(t, "its agent registers", func() bool { return is(registry.Agent_ADMITTED) })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p.mesh.ID()))}}}
+	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new(string(p.mesh.ID()))}}}
 	if err := p.terms.Current().Commit(canceledAfterCheck{ctx, cancel}, op); err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,6 @@ import (
 	"os"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/consensus"
 	"muster/node/agent/checkpoint"
 	"muster/node/config"
@@ -95,11 +93,11 @@ func bootstrap(cfg config.Config, f *identity.InitResult, token identity.Token, 
 
 func initClusterOp(f *identity.InitResult, region string) *registry.Op {
 	op := &registry.InitCluster{
-		ClusterId: proto.String(f.ClusterID), Name: proto.String(f.Name),
+		ClusterId: new(f.ClusterID), Name: new(f.Name),
 		CaCertificate: f.CACertificate, CaKey: f.CAKey, JoinSecretHash: f.SecretHash,
 	}
 	if region != "" {
-		op.HomeRegion = proto.String(region)
+		op.HomeRegion = new(region)
 	}
 	return &registry.Op{Op: &registry.Op_InitCluster{InitCluster: op}}
 }

@@ -196,8 +196,7 @@ func (n *Node) record() directory.Record {
 
 // shortFault describes a disk fault without its long file paths. /muster/v1/quorum reports the full error.
 func shortFault(fault error) string {
-	var errno syscall.Errno
-	if errors.As(fault, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](fault); ok {
 		return fmt.Sprintf("its disk %s: %s", consensus.ErrStorage, errno.Error())
 	}
 	return fmt.Sprintf("%.200s", fault)

@@ -33,7 +33,7 @@ func versionOf(version string, settings []debug.BuildSetting) *mesos.VersionInfo
 		}
 	}
 	if !at.IsZero() && !changed {
-		info.BuildDate, info.BuildTime = proto.String(at.UTC().Format(time.DateTime)), proto.Float64(float64(at.Unix()))
+		info.BuildDate, info.BuildTime = new(at.UTC().Format(time.DateTime)), new(float64(at.Unix()))
 	}
 	return info
 }

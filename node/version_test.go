@@ -17,10 +17,10 @@ func TestVersionReportsBuildInfo(t *testing.T) {
 	}{
 		{nil, &mesos.VersionInfo{}},
 		{[]debug.BuildSetting{revision, at, {Key: "vcs.modified", Value: "false"}}, &mesos.VersionInfo{
-			GitSha: proto.String("c6b2f59"), BuildDate: proto.String("2026-12-24 16:00:00"), BuildTime: proto.Float64(1798128000)}},
-		{[]debug.BuildSetting{revision, at, {Key: "vcs.modified", Value: "true"}}, &mesos.VersionInfo{GitSha: proto.String("c6b2f59")}},
+			GitSha: new("c6b2f59"), BuildDate: new("2026-12-24 16:00:00"), BuildTime: proto.Float64(1798128000)}},
+		{[]debug.BuildSetting{revision, at, {Key: "vcs.modified", Value: "true"}}, &mesos.VersionInfo{GitSha: new("c6b2f59")}},
 	} {
-		c.want.Version, c.want.GitTag = proto.String(mesos.Version), proto.String("v1")
+		c.want.Version, c.want.GitTag = proto.String(mesos.Version), new("v1")
 		if got := versionOf("v1", c.settings); !proto.Equal(got, c.want) {
 			t.Errorf("%v: %v, want %v", c.settings, got, c.want)
 		}

@@ -2,9 +2,10 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"testing"
 	"time"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -42,15 +43,15 @@ func BenchmarkPlacements(b *testing.B) {
 	run(Start{})
 	run(GatewayConnected{Link: 1})
 	run(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-		SessionId: proto.String("s"), Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
-			FrameworkInfo: &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n")}}},
+		SessionId: new("s"), Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
+			FrameworkInfo: &mesos.FrameworkInfo{User: new("u"), Name: new("n")}}},
 	}}}})
 	total, _ := resource.Parse("cpus:64000000;mem:488000000000")
 	for i := range agents {
 		l := cluster.Link(i + 10)
 		run(AgentConnected{Link: l})
 		run(FromAgent{l, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: &protocol.Register{
-			Agent: &mesos.AgentInfo{Hostname: proto.String(fmt.Sprint("h", i)), Resources: total.Proto()}}}}})
+			Agent: &mesos.AgentInfo{Hostname: new(fmt.Sprint("h", i)), Resources: total.Proto()}}}}})
 	}
 	run(Tick{})
 	each, _ := resource.Parse("cpus:0.07;mem:400")
@@ -69,11 +70,11 @@ func BenchmarkPlacements(b *testing.B) {
 		launch := &mesos.Offer_Operation_Launch{}
 		for range 100 {
 			n++
-			launch.TaskInfos = append(launch.TaskInfos, &mesos.TaskInfo{Name: proto.String("t"), TaskId: cluster.TaskID(fmt.Sprint(n)), AgentId: o.GetAgentId(),
-				Resources: res, Command: &mesos.CommandInfo{Value: proto.String("true")}})
+			launch.TaskInfos = append(launch.TaskInfos, &mesos.TaskInfo{Name: new("t"), TaskId: cluster.TaskID(fmt.Sprint(n)), AgentId: o.GetAgentId(),
+				Resources: res, Command: &mesos.CommandInfo{Value: new("true")}})
 		}
 		run(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-			CallId: proto.Uint64(uint64(n)), SessionId: proto.String("s"), Call: &scheduler.Call{
+			CallId: new(uint64(n)), SessionId: new("s"), Call: &scheduler.Call{
 				FrameworkId: cluster.FrameworkID("m-0000"), Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{
 					OfferIds: []*mesos.OfferID{o.GetId()}, Filters: none,
 					Operations: []*mesos.Offer_Operation{{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: launch}}},

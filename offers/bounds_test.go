@@ -2,11 +2,12 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -49,11 +50,11 @@ func TestStatusMessageSizeIsLimited(t *testing.T) {
 	s := scenarioWithOffer(t)
 	var tasks []*mesos.TaskInfo
 	for i := range 100 {
-		tasks = append(tasks, &mesos.TaskInfo{Name: proto.String("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0")})
+		tasks = append(tasks, &mesos.TaskInfo{Name: new("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0")})
 	}
 	call := acceptCall([]*mesos.Offer_Operation{{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: tasks}},
-		{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: proto.String("o")}}})
-	call.Accept.OfferIds[0].Value = proto.String(strings.Repeat("é", 1<<19))
+		{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: new("o")}}})
+	call.Accept.OfferIds[0].Value = new(strings.Repeat("é", 1<<19))
 	s.send(parse("call 1 s1 m1-0000"), call)
 	size := 0
 	for _, line := range s.w.log {
@@ -67,11 +68,11 @@ func TestStatusMessageSizeIsLimited(t *testing.T) {
 // TestReservationsPerAgentAreLimited makes many reservations that differ only in their labels.
 func TestReservationsPerAgentAreLimited(t *testing.T) {
 	s := scenarioWithOffer(t)
-	op := &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: proto.String("o")}, Reserve: &mesos.Offer_Operation_Reserve{}}
+	op := &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: new("o")}, Reserve: &mesos.Offer_Operation_Reserve{}}
 	for i := range validate.MaxParts {
 		op.Reserve.Resources = append(op.Reserve.Resources, &mesos.Resource{
-			Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(.001)}, Role: proto.String("a"),
-			Reservation: &mesos.Resource_ReservationInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String(fmt.Sprint(i))}}}}})
+			Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(.001)}, Role: new("a"),
+			Reservation: &mesos.Resource_ReservationInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new(fmt.Sprint(i))}}}}})
 	}
 	s.send(parse("call 1 s1 m1-0000"), acceptCall([]*mesos.Offer_Operation{op}))
 	want := "Agent m1-S0 has 1 different reservations and volumes; with 1000 more it would have more than 1000"
@@ -92,7 +93,7 @@ func TestReservationsPerAgentAreLimited(t *testing.T) {
 	s.w.advance(10 * time.Second)
 	s.heartbeats()
 	s.w.log = nil
-	back := &mesos.Offer_Operation{Type: mesos.Offer_Operation_UNRESERVE.Enum(), Id: &mesos.OperationID{Value: proto.String("back")}, Unreserve: &mesos.Offer_Operation_Unreserve{Resources: op.Reserve.Resources[1:]}}
+	back := &mesos.Offer_Operation{Type: mesos.Offer_Operation_UNRESERVE.Enum(), Id: &mesos.OperationID{Value: new("back")}, Unreserve: &mesos.Offer_Operation_Unreserve{Resources: op.Reserve.Resources[1:]}}
 	one := &mesos.Offer_Operation{Type: back.Type, Unreserve: &mesos.Offer_Operation_Unreserve{Resources: op.Reserve.Resources[:1]}}
 	call = acceptCall([]*mesos.Offer_Operation{one, back})
 	call.Accept.OfferIds = []*mesos.OfferID{cluster.OfferID("m1-O2")}
@@ -132,7 +133,7 @@ func groupOf(tasks []*mesos.TaskInfo) *scheduler.Call {
 }
 
 func taskOf(i int, rs ...*mesos.Resource) *mesos.TaskInfo {
-	return &mesos.TaskInfo{Name: proto.String("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0"), Resources: rs, Command: &mesos.CommandInfo{Value: proto.String("x")}}
+	return &mesos.TaskInfo{Name: new("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0"), Resources: rs, Command: &mesos.CommandInfo{Value: new("x")}}
 }
 
 // TestLargeInvalidCallsAreRejectedQuickly makes invalid calls that are large but within all size limits. If validation
@@ -140,7 +141,7 @@ func taskOf(i int, rs ...*mesos.Resource) *mesos.TaskInfo {
 func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 	var ports, volumes []*mesos.TaskInfo
 	for i := range 40 {
-		r := &mesos.Resource{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{}}
+		r := &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{}}
 		for j := range 1000 {
 			at := uint64(2 * (i*1000 + j))
 			r.Ranges.Range = append(r.Ranges.Range, &mesos.Value_Range{Begin: &at, End: &at})
@@ -148,14 +149,14 @@ func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 		ports = append(ports, taskOf(i, r))
 	}
 	for i := range 5000 {
-		volumes = append(volumes, taskOf(i, &mesos.Resource{Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
-			Role: proto.String("a"), Shared: &mesos.Resource_SharedInfo{}, Disk: &mesos.Resource_DiskInfo{
-				Persistence: &mesos.Resource_DiskInfo_Persistence{Id: proto.String(fmt.Sprint("v", i))},
-				Volume:      &mesos.Volume{ContainerPath: proto.String("v"), Mode: mesos.Volume_RW.Enum()}}}))
+		volumes = append(volumes, taskOf(i, &mesos.Resource{Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
+			Role: new("a"), Shared: &mesos.Resource_SharedInfo{}, Disk: &mesos.Resource_DiskInfo{
+				Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(fmt.Sprint("v", i))},
+				Volume:      &mesos.Volume{ContainerPath: new("v"), Mode: mesos.Volume_RW.Enum()}}}))
 	}
 	var names []*mesos.Resource
 	for i := range 40000 {
-		r := &mesos.Resource{Name: proto.String(fmt.Sprint("n", i)), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}
+		r := &mesos.Resource{Name: new(fmt.Sprint("n", i)), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}
 		if i%2 == 0 {
 			r.Revocable = &mesos.Resource_RevocableInfo{}
 		}
@@ -185,11 +186,11 @@ func TestFrameworkInfoToAgentsIsRateLimited(t *testing.T) {
 			sent++
 		}
 	}
-	info := &mesos.FrameworkInfo{Id: cluster.FrameworkID("m1-0000"), User: proto.String("u"), Name: proto.String("n"), Role: proto.String("a"),
-		FailoverTimeout: proto.Float64(60), WebuiUrl: proto.String(strings.Repeat("u", 1<<19))}
+	info := &mesos.FrameworkInfo{Id: cluster.FrameworkID("m1-0000"), User: new("u"), Name: new("n"), Role: new("a"),
+		FailoverTimeout: proto.Float64(60), WebuiUrl: new(strings.Repeat("u", 1<<19))}
 	for i := range 100 {
 		s.w.do(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-			SessionId: proto.String(fmt.Sprint("again", i)), Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), FrameworkId: info.Id,
+			SessionId: new(fmt.Sprint("again", i)), Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), FrameworkId: info.Id,
 				Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: info}},
 		}}}})
 	}

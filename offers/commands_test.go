@@ -2,13 +2,12 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
+	"muster/offers/core/cluster"
 
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
@@ -39,11 +38,11 @@ func (s *scenario) register(a args) {
 		host = "h" + a.word(1)
 	}
 	r := &protocol.Register{
-		Agent:       &mesos.AgentInfo{Hostname: proto.String(host), Resources: s.resources(res).Proto()},
-		Version:     proto.String("1"),
-		Incarnation: proto.String(a.named["inc"]),
-		HttpAddress: proto.String("10.0.0." + a.word(1) + ":5051"),
-		DiskFull:    proto.Bool(a.named["disk"] == "full"),
+		Agent:       &mesos.AgentInfo{Hostname: new(host), Resources: s.resources(res).Proto()},
+		Version:     new("1"),
+		Incarnation: new(a.named["inc"]),
+		HttpAddress: new("10.0.0." + a.word(1) + ":5051"),
+		DiskFull:    new(a.named["disk"] == "full"),
 	}
 	if a.named["idle"] == "yes" {
 		r.AcceptsIdleGuarantees = new(true)
@@ -106,7 +105,7 @@ func (s *scenario) register(a args) {
 		r.Tasks = append(r.Tasks, t)
 	}
 	for _, id := range a.list("frameworks") {
-		r.Frameworks = append(r.Frameworks, &mesos.FrameworkInfo{Id: cluster.FrameworkID(id), User: proto.String("u"), Name: proto.String("n")})
+		r.Frameworks = append(r.Frameworks, &mesos.FrameworkInfo{Id: cluster.FrameworkID(id), User: new("u"), Name: new("n")})
 	}
 	for _, text := range a.list("executors") {
 		f, id, _ := strings.Cut(text, "/")
@@ -124,7 +123,7 @@ func attribute(text string) *mesos.Attribute {
 		return &mesos.Attribute{Name: r.Name, Type: r.Type, Scalar: r.Scalar, Ranges: r.Ranges, Set: r.Set}
 	}
 	name, value, _ := strings.Cut(text, ":")
-	return &mesos.Attribute{Name: proto.String(name), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: proto.String(value)}}
+	return &mesos.Attribute{Name: new(name), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new(value)}}
 }
 
 func (s *scenario) resources(text string) resource.Set {
@@ -137,7 +136,7 @@ func (s *scenario) resources(text string) resource.Set {
 
 // subscribe LINK SESSION [id=] [failover=SECONDS] [role=] [roles=,] [caps=,] [suppressed=,] [principal=] [authenticated=] [user=] [resume=yes] [request=CPUS] [:: OfferConstraints]
 func (s *scenario) subscribe(a args) {
-	info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), Roles: a.list("roles")}
+	info := &mesos.FrameworkInfo{User: new("u"), Name: new("n"), Roles: a.list("roles")}
 	call := &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
 		FrameworkInfo: info, SuppressedRoles: a.list("suppressed"),
 	}}
@@ -157,28 +156,28 @@ func (s *scenario) subscribe(a args) {
 			if err != nil {
 				s.t.Fatal(err)
 			}
-			info.FailoverTimeout = proto.Float64(f)
+			info.FailoverTimeout = new(f)
 		case "role":
-			info.Role = proto.String(v)
+			info.Role = new(v)
 		case "principal":
-			info.Principal = proto.String(v)
+			info.Principal = new(v)
 		case "user":
-			info.User = proto.String(v)
+			info.User = new(v)
 		}
 	}
 	for _, c := range a.list("caps") {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{
 			Type: mesos.FrameworkInfo_Capability_Type(mesos.FrameworkInfo_Capability_Type_value[c]).Enum()})
 	}
-	sub := &protocol.Subscribe{SessionId: proto.String(a.word(2)), Call: call}
+	sub := &protocol.Subscribe{SessionId: new(a.word(2)), Call: call}
 	if p := a.named["authenticated"]; p != "" {
-		sub.Principal = proto.String(p)
+		sub.Principal = new(p)
 	}
 	if cpus := a.named["request"]; cpus != "" {
 		sub.Requests = []*mesos.Request{{Resources: s.resources("cpus:" + cpus).Proto()}}
 	}
 	if a.named["resume"] != "" {
-		sub.Resume = proto.Bool(true)
+		sub.Resume = new(true)
 	}
 	s.w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: sub}}})
 }
@@ -189,12 +188,12 @@ func (s *scenario) send(a args, call *scheduler.Call) {
 		call.FrameworkId = cluster.FrameworkID(f)
 	}
 	s.call++
-	msg := &protocol.Call{CallId: proto.Uint64(s.call), Call: call}
+	msg := &protocol.Call{CallId: new(s.call), Call: call}
 	if a.word(2) != "-" {
-		msg.SessionId = proto.String(a.word(2))
+		msg.SessionId = new(a.word(2))
 	}
 	if p := a.named["authenticated"]; p != "" {
-		msg.Principal = proto.String(p)
+		msg.Principal = new(p)
 	}
 	s.w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: msg}}})
 }
@@ -202,15 +201,15 @@ func (s *scenario) send(a args, call *scheduler.Call) {
 // launch LINK SESSION FRAMEWORK OFFER,… AGENT TASK/RESOURCES … [refuse=SECONDS]
 func (s *scenario) launch(a args) {
 	accept := &scheduler.Call_Accept{}
-	for _, id := range strings.Split(a.word(4), ",") {
+	for id := range strings.SplitSeq(a.word(4), ",") {
 		accept.OfferIds = append(accept.OfferIds, cluster.OfferID(id))
 	}
 	op := &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{}}
 	for _, text := range a.words[min(6, len(a.words)):] {
 		id, res, _ := strings.Cut(text, "/")
 		op.Launch.TaskInfos = append(op.Launch.TaskInfos, &mesos.TaskInfo{
-			Name: proto.String(id), TaskId: cluster.TaskID(id), AgentId: cluster.AgentID(a.word(5)), Resources: s.resources(res).Proto(),
-			Command: &mesos.CommandInfo{Value: proto.String("sleep 1")},
+			Name: new(id), TaskId: cluster.TaskID(id), AgentId: cluster.AgentID(a.word(5)), Resources: s.resources(res).Proto(),
+			Command: &mesos.CommandInfo{Value: new("sleep 1")},
 		})
 		if grace, err := time.ParseDuration(a.named["grace"]); err == nil {
 			period := &mesos.DurationInfo{Nanoseconds: new(int64(grace))}
@@ -226,7 +225,7 @@ func (s *scenario) launch(a args) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		accept.Filters = &mesos.Filters{RefuseSeconds: proto.Float64(f)}
+		accept.Filters = &mesos.Filters{RefuseSeconds: new(f)}
 	}
 	s.send(a, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept})
 }
@@ -249,7 +248,7 @@ func (s *scenario) update(a args) {
 		u.LatestState = mesos.TaskState(mesos.TaskState_value[v]).Enum()
 	}
 	if v := a.named["healthy"]; v != "" {
-		u.Status.Healthy = proto.Bool(v == "true")
+		u.Status.Healthy = new(v == "true")
 	}
 	s.w.do(FromAgent{a.link(), &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: u}}})
 }

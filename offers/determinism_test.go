@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/registry"
 	"muster/offers/replay"
@@ -116,7 +114,7 @@ func (p *recorder) Lead(cfg offers.Config, facts *registry.State) {
 func (p *recorder) Step(now time.Time, in offers.Input, effects []offers.Effect) {
 	p.steps++
 	s := replay.RecordStep(now, in)
-	s.Number = proto.Uint64(p.steps)
+	s.Number = new(p.steps)
 	list := replay.RecordEffects(effects)
 	if p.redact != nil {
 		for i, e := range list {
@@ -128,7 +126,7 @@ func (p *recorder) Step(now time.Time, in offers.Input, effects []offers.Effect)
 		p.t.Fatal(err)
 	}
 	p.effects = append(p.effects, b...)
-	s.EffectCount, s.EffectsHash = proto.Uint32(uint32(len(effects))), proto.Uint64(record.Hash(b))
+	s.EffectCount, s.EffectsHash = new(uint32(len(effects))), new(record.Hash(b))
 	p.write(&record.Entry{Entry: &record.Entry_Step{Step: s}})
 }
 

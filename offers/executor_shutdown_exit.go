@@ -1,8 +1,6 @@
 package offers
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -24,7 +22,7 @@ func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) 
 		m.SendEvent(f, &scheduler.Event{
 			Type: scheduler.Event_FAILURE.Enum(),
 			Failure: &scheduler.Event_Failure{
-				AgentId: a.Info.GetId(), ExecutorId: cluster.ExecutorID(id), Status: proto.Int32(msg.GetStatus()),
+				AgentId: a.Info.GetId(), ExecutorId: cluster.ExecutorID(id), Status: new(msg.GetStatus()),
 			},
 		})
 	}

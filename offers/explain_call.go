@@ -24,10 +24,10 @@ import (
 // They would also need a second implementation of the allocator's checks.
 func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	refuse := func(code uint32, text string) { m.Reply(l, msg.GetCallId(), code, text) }
-	out := &protocol.Explanation{Agents: proto.Uint32(uint32(len(m.Agents))), AwaitedAgents: proto.Uint32(uint32(len(m.Recovered)))}
+	out := &protocol.Explanation{Agents: new(uint32(len(m.Agents))), AwaitedAgents: new(uint32(len(m.Recovered)))}
 	answer := func() {
 		m.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
-			CallId: proto.Uint64(msg.GetCallId()), Code: proto.Uint32(cluster.StatusOK), Explanation: out,
+			CallId: new(msg.GetCallId()), Code: proto.Uint32(cluster.StatusOK), Explanation: out,
 		}}})
 	}
 	if msg.GetFramework() == "" {
@@ -135,7 +135,7 @@ func formatTruncatedSet(names []string) string {
 
 func explained(f *cluster.Framework) *protocol.Explanation_Framework {
 	return &protocol.Explanation_Framework{
-		Id: proto.String(f.ID), Name: proto.String(f.Info.GetName()), State: proto.String(string(standing(f))),
+		Id: new(f.ID), Name: new(f.Info.GetName()), State: new(string(standing(f))),
 		Roles: f.Roles, SuppressedRoles: f.Suppressed, Requests: f.Requests,
 	}
 }
@@ -179,7 +179,7 @@ func (e *explanation) inactiveReason(id string) string {
 }
 
 func (e *explanation) role(role string) *protocol.Explanation_Role {
-	out := &protocol.Explanation_Role{Role: proto.String(role), Outstanding: e.outstanding(role)}
+	out := &protocol.Explanation_Role{Role: new(role), Outstanding: e.outstanding(role)}
 	f := e.framework
 	why, known := e.Allocator.Explain(e.Now, f.ID, role, e.agent, e.inactiveReason)
 	if known {
@@ -188,8 +188,8 @@ func (e *explanation) role(role string) *protocol.Explanation_Role {
 		}
 		for _, h := range why.Holders {
 			out.Holders = append(out.Holders, &protocol.Explanation_Holder{
-				FrameworkId: proto.String(h.Framework), Name: e.frameworkName(h.Framework), Role: proto.String(h.Role),
-				Agents: proto.Uint32(uint32(h.Agents)), Resources: h.Resources.Proto(),
+				FrameworkId: new(h.Framework), Name: e.frameworkName(h.Framework), Role: new(h.Role),
+				Agents: new(uint32(h.Agents)), Resources: h.Resources.Proto(),
 			})
 		}
 	}
@@ -198,14 +198,14 @@ func (e *explanation) role(role string) *protocol.Explanation_Role {
 		Agents: len(e.Agents),
 	}
 	out.Findings = append(situation.Obstacles(), out.Findings...)
-	out.Verdict = proto.String(strings.TrimSpace(e.roles.explainGuarantee(role) + " " + explain.Summarize(out)))
+	out.Verdict = new(strings.TrimSpace(e.roles.explainGuarantee(role) + " " + explain.Summarize(out)))
 	return out
 }
 
 // frameworkName returns a framework's name, or nil if the framework is known only from agents' reports.
 func (e *explanation) frameworkName(id string) *string {
 	if f := e.Frameworks[id]; f != nil {
-		return proto.String(f.Info.GetName())
+		return new(f.Info.GetName())
 	}
 	return nil
 }
@@ -229,22 +229,22 @@ func (e *explanation) outstanding(role string) *protocol.Explanation_Outstanding
 	}
 	sum := resource.Sum(sets...)
 	return &protocol.Explanation_Outstanding{
-		Offers: proto.Uint32(uint32(n)), Resources: sum.Unallocate().Proto(), OldestSeconds: proto.Float64(e.Now.Sub(oldest).Seconds()),
+		Offers: new(uint32(n)), Resources: sum.Unallocate().Proto(), OldestSeconds: new(e.Now.Sub(oldest).Seconds()),
 	}
 }
 
 func (e *explanation) finding(f allocator.Finding) *protocol.Explanation_Finding {
-	out := &protocol.Explanation_Finding{Reason: proto.String(f.Reason.String()), Agents: proto.Uint32(uint32(f.Agents))}
+	out := &protocol.Explanation_Finding{Reason: new(f.Reason.String()), Agents: new(uint32(f.Agents))}
 	if f.Detail != "" {
-		out.Detail = proto.String(f.Detail)
+		out.Detail = new(f.Detail)
 	}
 	if f.ExpiresIn > 0 {
-		out.EndsSeconds = proto.Float64(f.ExpiresIn.Seconds())
+		out.EndsSeconds = new(f.ExpiresIn.Seconds())
 	}
 	for _, id := range f.Examples {
-		example := &protocol.Explanation_Example{AgentId: proto.String(id)}
+		example := &protocol.Explanation_Example{AgentId: new(id)}
 		if a := e.Agents[id]; a != nil {
-			example.Hostname = proto.String(a.Info.GetHostname())
+			example.Hostname = new(a.Info.GetHostname())
 			example.Available = a.Available().Proto()
 		}
 		out.Examples = append(out.Examples, example)

@@ -3,8 +3,6 @@ package offers
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -51,9 +49,9 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 func (m *Master) recoverEndedFrameworks() {
 	for _, f := range m.Registry.CompletedFrameworks() {
 		fact := &master.Response_GetFrameworks_Framework{
-			FrameworkInfo: f.GetInfo(), Active: proto.Bool(false), Connected: proto.Bool(false), Recovered: proto.Bool(false),
+			FrameworkInfo: f.GetInfo(), Active: new(false), Connected: new(false), Recovered: new(false),
 			// UnregisteredTime must be set, because it marks the framework as completed.
-			UnregisteredTime: &mesos.TimeInfo{Nanoseconds: proto.Int64(f.GetTime())},
+			UnregisteredTime: &mesos.TimeInfo{Nanoseconds: new(f.GetTime())},
 		}
 		m.Publish(view.FrameworkEvent(fact))
 		m.Publish(view.FrameworkRemovedEvent(f.GetInfo().GetId().GetValue()))

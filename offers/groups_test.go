@@ -68,7 +68,7 @@ func (c *groupCluster) store(store, key, value string) {
 }
 
 func (c *groupCluster) useForServices(cpus float64) {
-	c.step(offers.BuiltInUsage{Group: "/shop", Usage: tenant.Usage{Ordinary: tenant.NewAmounts(cpus, 0, 0, 0)}})
+	c.step(offers.BuiltInUsage{Group: "/shop", Ordinary: tenant.NewAmounts(cpus, 0, 0, 0)})
 }
 
 func (c *groupCluster) parse(m proto.Message, text string) {

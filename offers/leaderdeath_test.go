@@ -2,11 +2,12 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -38,11 +39,11 @@ var durableCalls = map[string]func(s *steppedCluster) []Input{
 
 	"UPDATE_QUOTA": func(s *steppedCluster) []Input { return s.calls(quotaOf("a", "b")) },
 	"REMOVE_QUOTA": func(s *steppedCluster) []Input {
-		return s.calls(quotaOf("a"), &master.Call{Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String("a")}})
+		return s.calls(quotaOf("a"), &master.Call{Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: new("a")}})
 	},
 	"UPDATE_WEIGHTS": func(s *steppedCluster) []Input {
 		return s.calls(&master.Call{Type: master.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: &master.Call_UpdateWeights{WeightInfos: []*mesos.WeightInfo{
-			{Role: proto.String("a"), Weight: proto.Float64(2)}, {Role: proto.String("b"), Weight: proto.Float64(3)}}}})
+			{Role: new("a"), Weight: proto.Float64(2)}, {Role: new("b"), Weight: proto.Float64(3)}}}})
 	},
 	"UPDATE_MAINTENANCE_SCHEDULE": func(s *steppedCluster) []Input { return s.calls(scheduleOf("p0")) },
 	"START_MAINTENANCE":           func(s *steppedCluster) []Input { return s.calls(scheduleOf("p0"), downCall("p0")) },
@@ -53,7 +54,7 @@ var durableCalls = map[string]func(s *steppedCluster) []Input{
 		return s.calls(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: s.agentOf(0)}})
 	},
 	"DRAIN_AGENT, gone": func(s *steppedCluster) []Input {
-		return s.calls(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: s.agentOf(0), MarkGone: proto.Bool(true)}})
+		return s.calls(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: s.agentOf(0), MarkGone: new(true)}})
 	},
 	"DEACTIVATE_AGENT": func(s *steppedCluster) []Input { return s.calls(s.deactivation()) },
 	"REACTIVATE_AGENT": func(s *steppedCluster) []Input {
@@ -312,7 +313,7 @@ func (s *steppedCluster) calls(calls ...*master.Call) (out []Input) {
 	for _, c := range calls {
 		s.simulation.calls++
 		out = append(out, FromGateway{s.gateways[0].link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
-			Operate: &protocol.Operate{CallId: proto.Uint64(s.simulation.calls), Call: c}}}})
+			Operate: &protocol.Operate{CallId: new(s.simulation.calls), Call: c}}}})
 	}
 	return out
 }
@@ -354,7 +355,7 @@ func (s *steppedCluster) reconcileOperation() {
 		return
 	}
 	s.w.do(s.callOf(f, &scheduler.Call{Type: scheduler.Call_RECONCILE_OPERATIONS.Enum(), ReconcileOperations: &scheduler.Call_ReconcileOperations{
-		Operations: []*scheduler.Call_ReconcileOperations_Operation{{OperationId: &mesos.OperationID{Value: proto.String("op")}, AgentId: cluster.AgentID(a.id)}}}}))
+		Operations: []*scheduler.Call_ReconcileOperations_Operation{{OperationId: &mesos.OperationID{Value: new("op")}, AgentId: cluster.AgentID(a.id)}}}}))
 }
 
 // finalState formats the state of the cluster for comparison.

@@ -2,8 +2,9 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"testing"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,7 +26,7 @@ func TestMaintenanceStatusIsPublishedInBatches(t *testing.T) {
 		}
 	}
 	agent := func(i int) *mesos.AgentInfo {
-		return &mesos.AgentInfo{Id: cluster.AgentID(fmt.Sprint("a", i)), Hostname: proto.String(fmt.Sprint("h", i))}
+		return &mesos.AgentInfo{Id: cluster.AgentID(fmt.Sprint("a", i)), Hostname: new(fmt.Sprint("h", i))}
 	}
 	for i := range n {
 		window.MachineIds = append(window.MachineIds, &mesos.MachineID{Hostname: agent(i).Hostname})

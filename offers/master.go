@@ -43,7 +43,7 @@ func New(cfg Config, state *registry.State) *Master {
 		state = registry.NewState()
 	}
 	if cfg.Info == nil {
-		cfg.Info = &mesos.MasterInfo{Id: proto.String(cfg.MasterID), Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
+		cfg.Info = &mesos.MasterInfo{Id: new(cfg.MasterID), Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 	}
 	m := &Master{
 		Lifecycle:    agents.New(cluster.New(cfg, state)),
@@ -161,11 +161,11 @@ func (m *Master) start() {
 	}
 	m.started = true
 	m.Publish(view.MasterEvent(&protocol.ViewEvent_Master{
-		Info: m.Config.Info, Term: proto.Uint64(m.Config.Term), Cluster: proto.String(m.Config.Cluster),
-		ElectedTime:                     proto.Float64(cluster.UnixSeconds(m.Config.Elected)),
-		MaxCompletedFrameworks:          proto.Int32(int32(max(0, m.Config.MaxCompletedFrameworks))),
-		MaxCompletedTasksPerFramework:   proto.Int32(int32(max(0, m.Config.MaxCompletedTasks))),
-		MaxUnreachableTasksPerFramework: proto.Int32(int32(max(0, m.Config.MaxUnreachableTasks))),
+		Info: m.Config.Info, Term: new(m.Config.Term), Cluster: new(m.Config.Cluster),
+		ElectedTime:                     new(cluster.UnixSeconds(m.Config.Elected)),
+		MaxCompletedFrameworks:          new(int32(max(0, m.Config.MaxCompletedFrameworks))),
+		MaxCompletedTasksPerFramework:   new(int32(max(0, m.Config.MaxCompletedTasks))),
+		MaxUnreachableTasksPerFramework: new(int32(max(0, m.Config.MaxUnreachableTasks))),
 	}))
 	m.roles.recoverRoles()
 	m.recoverEndedFrameworks()

@@ -1,11 +1,10 @@
 package offers
 
 import (
-	"muster/offers/core/cluster"
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
+	"muster/offers/core/cluster"
 
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -27,8 +26,8 @@ func (s *scenario) reserved(role, text string) []*mesos.Resource {
 		}
 		r := s.resources("disk:" + f[2]).Proto()[0]
 		r.Disk = &mesos.Resource_DiskInfo{
-			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: proto.String(f[1])},
-			Volume:      &mesos.Volume{ContainerPath: proto.String("data"), Mode: mesos.Volume_RW.Enum()},
+			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(f[1])},
+			Volume:      &mesos.Volume{ContainerPath: new("data"), Mode: mesos.Volume_RW.Enum()},
 		}
 		for _, flag := range f[3:] {
 			switch flag {
@@ -46,9 +45,9 @@ func (s *scenario) reserved(role, text string) []*mesos.Resource {
 	for one := range strings.SplitSeq(role, ">") {
 		name, principal, named := strings.Cut(one, "@")
 		for _, r := range out {
-			info := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String(name)}
+			info := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new(name)}
 			if named {
-				info.Principal = proto.String(principal)
+				info.Principal = new(principal)
 				if p := r.GetDisk().GetPersistence(); p != nil {
 					p.Principal = info.Principal
 				}
@@ -65,11 +64,11 @@ func (s *scenario) operation(agent, text string) *mesos.Offer_Operation {
 	verb, id, named := strings.Cut(f[0], "#")
 	op := &mesos.Offer_Operation{}
 	if named {
-		op.Id = &mesos.OperationID{Value: proto.String(id)}
+		op.Id = &mesos.OperationID{Value: new(id)}
 	}
 	if verb == "launch" {
-		info := &mesos.TaskInfo{Name: proto.String(f[1]), TaskId: cluster.TaskID(f[1]), AgentId: cluster.AgentID(agent),
-			Command: &mesos.CommandInfo{Value: proto.String("sleep 1")}}
+		info := &mesos.TaskInfo{Name: new(f[1]), TaskId: cluster.TaskID(f[1]), AgentId: cluster.AgentID(agent),
+			Command: &mesos.CommandInfo{Value: new("sleep 1")}}
 		for i := 2; i < len(f); i += 2 {
 			info.Resources = append(info.Resources, s.reserved(f[i], f[i+1])...)
 		}
@@ -113,7 +112,7 @@ func (s *scenario) operation(agent, text string) *mesos.Offer_Operation {
 // accept LINK SESSION FRAMEWORK OFFER,… AGENT OPERATION …
 func (s *scenario) accept(a args) {
 	call := &scheduler.Call_Accept{}
-	for _, id := range strings.Split(a.word(4), ",") {
+	for id := range strings.SplitSeq(a.word(4), ",") {
 		call.OfferIds = append(call.OfferIds, cluster.OfferID(id))
 	}
 	for _, text := range a.words[6:] {
@@ -124,7 +123,7 @@ func (s *scenario) accept(a args) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		call.Filters = &mesos.Filters{RefuseSeconds: proto.Float64(f)}
+		call.Filters = &mesos.Filters{RefuseSeconds: new(f)}
 	}
 	s.send(a, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: call})
 }
@@ -157,9 +156,9 @@ func operatorCall(id *mesos.AgentID, op *mesos.Offer_Operation) *master.Call {
 func (s *scenario) convert(a args) {
 	call := operatorCall(cluster.AgentID(a.word(2)), s.operation(a.word(2), a.word(3)))
 	s.call++
-	msg := &protocol.Operate{CallId: proto.Uint64(s.call), Call: call}
+	msg := &protocol.Operate{CallId: new(s.call), Call: call}
 	if p := a.named["authenticated"]; p != "" {
-		msg.Principal = proto.String(p)
+		msg.Principal = new(p)
 	}
 	s.w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: msg}}})
 }

@@ -8,7 +8,6 @@ import (
 
 	"muster/offers/core/cluster"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"muster/offers/mesos"
@@ -36,7 +35,7 @@ func (s *scenario) operator(a args) bool {
 			call.DrainAgent.Deadline = durationpb.New(s.duration(text))
 		}
 		if a.named["gone"] != "" {
-			call.DrainAgent.MarkGone = proto.Bool(true)
+			call.DrainAgent.MarkGone = new(true)
 		}
 	case "deactivate": // deactivate LINK AGENT
 		call.Type, call.DeactivateAgent = master.Call_DEACTIVATE_AGENT.Enum(), &master.Call_DeactivateAgent{AgentId: id}
@@ -56,7 +55,7 @@ func (s *scenario) operator(a args) bool {
 	}
 	s.call++
 	s.w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
-		Operate: &protocol.Operate{CallId: proto.Uint64(s.call), Call: call}}}})
+		Operate: &protocol.Operate{CallId: new(s.call), Call: call}}}})
 	return true
 }
 
@@ -74,10 +73,10 @@ func machines(words []string) []*mesos.MachineID {
 		host, ip, _ := strings.Cut(w, "/")
 		id := &mesos.MachineID{}
 		if host != "" {
-			id.Hostname = proto.String(host)
+			id.Hostname = new(host)
 		}
 		if ip != "" {
-			id.Ip = proto.String(ip)
+			id.Ip = new(ip)
 		}
 		out = append(out, id)
 	}
@@ -89,9 +88,9 @@ func (s *scenario) schedule(windows []string) *maintenance.Schedule {
 	for _, w := range windows {
 		names, span, _ := strings.Cut(w, "@")
 		start, length, some := strings.Cut(span, "+")
-		u := &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(epoch.Add(s.duration(start)).UnixNano())}}
+		u := &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: new(epoch.Add(s.duration(start)).UnixNano())}}
 		if some {
-			u.Duration = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(s.duration(length)))}
+			u.Duration = &mesos.DurationInfo{Nanoseconds: new(int64(s.duration(length)))}
 		}
 		out.Windows = append(out.Windows, &maintenance.Window{MachineIds: machines(strings.Split(names, ",")), Unavailability: u})
 	}
@@ -102,8 +101,8 @@ func (s *scenario) schedule(windows []string) *maintenance.Schedule {
 func domain(text string) *mesos.DomainInfo {
 	region, zone, _ := strings.Cut(text, "/")
 	return &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
-		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: proto.String(region)},
-		Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: proto.String(zone)},
+		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: new(region)},
+		Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: new(zone)},
 	}}
 }
 
@@ -130,7 +129,7 @@ func (s *scenario) maintenance() string {
 // inverse LINK SESSION FRAMEWORK accept|decline OFFER,… [refuse=SECONDS]
 func (s *scenario) inverse(a args) {
 	var ids []*mesos.OfferID
-	for _, id := range strings.Split(a.word(5), ",") {
+	for id := range strings.SplitSeq(a.word(5), ",") {
 		ids = append(ids, cluster.OfferID(id))
 	}
 	var filters *mesos.Filters
@@ -139,7 +138,7 @@ func (s *scenario) inverse(a args) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		filters = &mesos.Filters{RefuseSeconds: proto.Float64(f)}
+		filters = &mesos.Filters{RefuseSeconds: new(f)}
 	}
 	if a.word(4) == "accept" {
 		s.send(a, &scheduler.Call{Type: scheduler.Call_ACCEPT_INVERSE_OFFERS.Enum(),

@@ -2,10 +2,9 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
+	"muster/offers/core/cluster"
 
 	"muster/offers/core/outbox"
 	"muster/offers/mesos/scheduler"
@@ -35,14 +34,14 @@ func paced(t *testing.T) *reader {
 func (r *reader) announce(link cluster.Link) {
 	r.received, r.read = nil, 0
 	r.s.w.do(FromGateway{link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-		SessionId: proto.String("s1"), Paced: proto.Bool(true), Resume: proto.Bool(true),
+		SessionId: new("s1"), Paced: new(true), Resume: new(true),
 	}}}})
 }
 
 func (r *reader) call(c *scheduler.Call) {
 	c.FrameworkId = cluster.FrameworkID("m1-0000")
 	r.s.w.do(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-		CallId: proto.Uint64(uint64(1000 + r.read)), SessionId: proto.String("s1"), Call: c,
+		CallId: new(uint64(1000 + r.read)), SessionId: new("s1"), Call: c,
 	}}}})
 }
 
@@ -50,7 +49,7 @@ func (r *reader) call(c *scheduler.Call) {
 func (r *reader) reads(n int) {
 	r.read += n
 	r.s.w.do(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Progress{Progress: &protocol.Progress{
-		SessionId: proto.String("s1"), Read: proto.Uint64(uint64(r.read)),
+		SessionId: new("s1"), Read: new(uint64(r.read)),
 	}}}})
 }
 
@@ -141,7 +140,7 @@ func TestLargestBacklogIsClosedFirst(t *testing.T) {
 	r.call(reconcileCall(outbox.MaxTotalSize + outbox.Window))
 	r.s.run("subscribe 1 s2 role=a failover=60")
 	r.s.w.do(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-		SessionId: proto.String("s2"), Paced: proto.Bool(true), Resume: proto.Bool(true)}}}})
+		SessionId: new("s2"), Paced: new(true), Resume: new(true)}}}})
 	r.s.send(parse("call 1 s2 m1-0001"), reconcileCall(2*outbox.FairShareSize))
 	r.s.run("pass 1s")
 	if full, other := r.s.w.core.Frameworks["m1-0000"], r.s.w.core.Frameworks["m1-0001"]; full.Session != nil || other.Session == nil {

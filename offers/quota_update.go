@@ -4,8 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
@@ -98,7 +96,7 @@ func (r *roles) proposeQuota(l cluster.Link, id uint64, configs []*quota.QuotaCo
 func (r *roles) applyQuota(role string) {
 	c := r.Registry.Quota(role)
 	if c == nil {
-		c = &quota.QuotaConfig{Role: proto.String(role)}
+		c = &quota.QuotaConfig{Role: new(role)}
 	}
 	r.Allocator.SetQuota(r.Now, role, resource.QuantitiesOf(c.GetGuarantees()), resource.LimitsOf(c.GetLimits()))
 	r.Publish(view.QuotaEvent(c))

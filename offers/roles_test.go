@@ -3,8 +3,9 @@ package offers
 import (
 	"errors"
 	"fmt"
-	"muster/offers/core/cluster"
 	"testing"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,7 +20,7 @@ func TestConfiguredWeightsApplyOnlyInitially(t *testing.T) {
 		t.Errorf("role a has weight %g in the registry and the view has %v, want a = 2 and b = 3",
 			got, w.view.Weights())
 	}
-	if err := w.registry.Apply(updateWeights([]*mesos.WeightInfo{{Role: proto.String("a"), Weight: proto.Float64(5)}})); err != nil {
+	if err := w.registry.Apply(updateWeights([]*mesos.WeightInfo{{Role: new("a"), Weight: proto.Float64(5)}})); err != nil {
 		t.Fatal(err)
 	}
 	w.failover()

@@ -2,9 +2,10 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 	"testing"
 	"time"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -47,8 +48,8 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 	do(GatewayConnected{Link: 0})
 	for i := range frameworks {
 		do(FromGateway{0, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-			SessionId: proto.String(fmt.Sprint("s", i)), Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
-				FrameworkInfo: &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), Role: proto.String(fmt.Sprint("r", i))}}},
+			SessionId: new(fmt.Sprint("s", i)), Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
+				FrameworkInfo: &mesos.FrameworkInfo{User: new("u"), Name: new("n"), Role: new(fmt.Sprint("r", i))}}},
 		}}}})
 	}
 	cpus, err := resource.Parse("cpus:8")
@@ -57,7 +58,7 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 	}
 	window := &maintenance.Window{Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(1)}}}
 	for i := range agents {
-		host := proto.String(fmt.Sprint("h", i))
+		host := new(fmt.Sprint("h", i))
 		window.MachineIds = append(window.MachineIds, &mesos.MachineID{Hostname: host})
 		do(AgentConnected{Link: cluster.Link(1 + i)})
 		do(FromAgent{cluster.Link(1 + i), &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: &protocol.Register{
@@ -66,9 +67,9 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 	do(Tick{})
 	weights, quotas := &master.Call_UpdateWeights{}, &master.Call_UpdateQuota{}
 	for i := range frameworks {
-		weights.WeightInfos = append(weights.WeightInfos, &mesos.WeightInfo{Role: proto.String(fmt.Sprint("w", i)), Weight: proto.Float64(2)})
+		weights.WeightInfos = append(weights.WeightInfos, &mesos.WeightInfo{Role: new(fmt.Sprint("w", i)), Weight: proto.Float64(2)})
 		quotas.QuotaConfigs = append(quotas.QuotaConfigs, &quota.QuotaConfig{
-			Role: proto.String(fmt.Sprint("r", i)), Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(1000)}}})
+			Role: new(fmt.Sprint("r", i)), Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(1000)}}})
 	}
 	schedule := &master.Call_UpdateMaintenanceSchedule{Schedule: &maintenance.Schedule{Windows: []*maintenance.Window{window}}}
 

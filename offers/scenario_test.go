@@ -3,13 +3,14 @@ package offers
 import (
 	"flag"
 	"fmt"
-	"muster/offers/core/cluster"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
@@ -87,7 +88,7 @@ type args struct {
 func parse(line string) args {
 	a := args{named: map[string]string{}}
 	line, a.rest, _ = strings.Cut(line, " :: ")
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		if k, v, ok := strings.Cut(w, "="); ok {
 			a.named[k] = v
 		} else {
@@ -137,7 +138,7 @@ func (s *scenario) run(line string) string {
 		if a.named["told"] == "no" {
 			break
 		}
-		w.do(Committed{Op: &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(a.word(1))}}}})
+		w.do(Committed{Op: &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new(a.word(1))}}}})
 	case "member":
 		s.member(a)
 	case "secure": // secure: the cluster becomes secured
@@ -150,7 +151,7 @@ func (s *scenario) run(line string) string {
 		s.subscribe(a)
 	case "closed": // closed LINK SESSION
 		w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{
-			Closed: &protocol.Closed{SessionId: proto.String(a.word(2))}}}})
+			Closed: &protocol.Closed{SessionId: new(a.word(2))}}}})
 	case "call": // call LINK SESSION FRAMEWORK [principal=] :: scheduler.Call
 		call := &scheduler.Call{}
 		s.text(a.rest, call)
@@ -160,7 +161,7 @@ func (s *scenario) run(line string) string {
 		s.text(a.rest, call)
 		s.call++
 		w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
-			Operate: &protocol.Operate{CallId: proto.Uint64(s.call), Call: call, Principal: proto.String(a.named["principal"])}}}})
+			Operate: &protocol.Operate{CallId: new(s.call), Call: call, Principal: new(a.named["principal"])}}}})
 	case "launch":
 		s.launch(a)
 	case "accept":
@@ -171,7 +172,7 @@ func (s *scenario) run(line string) string {
 		s.ended(a)
 	case "ackop": // ackop LINK SESSION FRAMEWORK AGENT OPERATION UUID
 		s.send(a, &scheduler.Call{Type: scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS.Enum(), AcknowledgeOperationStatus: &scheduler.Call_AcknowledgeOperationStatus{
-			AgentId: cluster.AgentID(a.word(4)), OperationId: &mesos.OperationID{Value: proto.String(a.word(5))}, Uuid: uuid(a.word(6))}})
+			AgentId: cluster.AgentID(a.word(4)), OperationId: &mesos.OperationID{Value: new(a.word(5))}, Uuid: uuid(a.word(6))}})
 	case "update":
 		s.update(a)
 	case "ack": // ack LINK SESSION FRAMEWORK AGENT TASK UUID
@@ -323,7 +324,7 @@ func (s *scenario) config(a args) {
 	}
 	s.begin(cfg)
 	if founded != "" { // the region in which the cluster was founded
-		op := &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: proto.String("c"), HomeRegion: proto.String(founded)}}}
+		op := &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: new("c"), HomeRegion: new(founded)}}}
 		if err := s.w.registry.Apply(op); err != nil {
 			s.t.Fatal(err)
 		}
@@ -332,7 +333,7 @@ func (s *scenario) config(a args) {
 }
 
 func masterIn(region string) *mesos.MasterInfo {
-	return &mesos.MasterInfo{Id: proto.String("m1"), Ip: proto.Uint32(0), Port: proto.Uint32(5050), Domain: domain(region)}
+	return &mesos.MasterInfo{Id: new("m1"), Ip: proto.Uint32(0), Port: proto.Uint32(5050), Domain: domain(region)}
 }
 
 // rate parses a limit such as "2/5", which is two calls per second with a burst of five.

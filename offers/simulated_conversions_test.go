@@ -3,6 +3,7 @@ package offers
 import (
 	"bytes"
 	"fmt"
+
 	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
@@ -113,7 +114,7 @@ func (s *simulation) conversion(some []*mesos.Resource, role string) *mesos.Offe
 	}
 	part := func() {
 		if most := int(r.GetScalar().GetValue()); most > 1 {
-			r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(float64(1 + s.r.IntN(most)))}
+			r.Scalar = &mesos.Value_Scalar{Value: new(float64(1 + s.r.IntN(most)))}
 		}
 	}
 	list := []*mesos.Resource{r}
@@ -139,8 +140,8 @@ func (s *simulation) conversion(some []*mesos.Resource, role string) *mesos.Offe
 	case r.GetName() == "disk" && s.r.IntN(2) == 0:
 		part()
 		s.volumes++
-		r.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: proto.String(fmt.Sprint("v", s.volumes))},
-			Volume: &mesos.Volume{ContainerPath: proto.String("data"), Mode: mesos.Volume_RW.Enum()}}
+		r.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(fmt.Sprint("v", s.volumes))},
+			Volume: &mesos.Volume{ContainerPath: new("data"), Mode: mesos.Volume_RW.Enum()}}
 		if s.r.IntN(3) == 0 {
 			r.Shared = &mesos.Resource_SharedInfo{}
 		}
@@ -156,17 +157,17 @@ func (s *simulation) changeResourcePolicy() {
 	switch s.r.IntN(4) {
 	case 0:
 		s.operate(&master.Call{Type: master.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: &master.Call_UpdateWeights{WeightInfos: []*mesos.WeightInfo{
-			{Role: &role, Weight: proto.Float64(float64(1 + s.r.IntN(4)))}}}})
+			{Role: &role, Weight: new(float64(1 + s.r.IntN(4)))}}}})
 	case 1:
 		config := &quota.QuotaConfig{Role: &role, Limits: map[string]*mesos.Value_Scalar{}, Guarantees: map[string]*mesos.Value_Scalar{}}
 		if s.r.IntN(2) == 0 {
-			config.Limits["cpus"] = &mesos.Value_Scalar{Value: proto.Float64(float64(2 + s.r.IntN(6)))}
+			config.Limits["cpus"] = &mesos.Value_Scalar{Value: new(float64(2 + s.r.IntN(6)))}
 		}
 		if s.r.IntN(2) == 0 {
-			config.Guarantees["cpus"] = &mesos.Value_Scalar{Value: proto.Float64(float64(1 + s.r.IntN(2)))}
+			config.Guarantees["cpus"] = &mesos.Value_Scalar{Value: new(float64(1 + s.r.IntN(2)))}
 		}
 		s.operate(&master.Call{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: &master.Call_UpdateQuota{
-			Force: proto.Bool(s.r.IntN(2) == 0), QuotaConfigs: []*quota.QuotaConfig{config}}})
+			Force: new(s.r.IntN(2) == 0), QuotaConfigs: []*quota.QuotaConfig{config}}})
 	default:
 		a := s.agents[s.r.IntN(len(s.agents))]
 		if op := s.conversion(a.total.Proto(), role); op != nil {

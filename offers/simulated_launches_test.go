@@ -2,9 +2,8 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/core/cluster"
 
-	"google.golang.org/protobuf/proto"
+	"muster/offers/core/cluster"
 
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -18,8 +17,8 @@ func (s *simulation) accept(f *simFramework, o *mesos.Offer) {
 	for range 1 + s.r.IntN(3) {
 		s.tasks++
 		used := s.pickResources(left)
-		t := &mesos.TaskInfo{Name: proto.String("n"), TaskId: cluster.TaskID(fmt.Sprintf("t%d", s.tasks)), AgentId: o.GetAgentId(),
-			Resources: used.Proto(), Command: &mesos.CommandInfo{Value: proto.String("true")}}
+		t := &mesos.TaskInfo{Name: new("n"), TaskId: cluster.TaskID(fmt.Sprintf("t%d", s.tasks)), AgentId: o.GetAgentId(),
+			Resources: used.Proto(), Command: &mesos.CommandInfo{Value: new("true")}}
 		if s.r.IntN(8) == 0 {
 			s.makeInvalid(t)
 		} else if used.Empty() {
@@ -32,7 +31,7 @@ func (s *simulation) accept(f *simFramework, o *mesos.Offer) {
 	}
 	call := s.callOf(f, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{o.GetId()},
 		Operations: append(ops, &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: launch}),
-		Filters:    &mesos.Filters{RefuseSeconds: proto.Float64(float64(s.r.IntN(4)))}}})
+		Filters:    &mesos.Filters{RefuseSeconds: new(float64(s.r.IntN(4)))}}})
 	f.calling[s.calls] = launch.TaskInfos
 	s.w.do(call)
 }
@@ -68,7 +67,7 @@ func (s *simulation) pickResources(left resource.Set) resource.Set {
 			r.Ranges = &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: &port, End: &port}}}
 		case r.GetDisk().GetPersistence() == nil:
 			most := map[string]float64{"cpus": 1, "mem": 200, "disk": 2, "gpus": 1}[name]
-			r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(min(most, r.GetScalar().GetValue()))}
+			r.Scalar = &mesos.Value_Scalar{Value: new(min(most, r.GetScalar().GetValue()))}
 		}
 		used = used.Add(resource.Of(r))
 	}
@@ -89,7 +88,7 @@ func (s *simulation) convert(o *mesos.Offer) (ops []*mesos.Offer_Operation, left
 		}
 		if s.r.IntN(2) == 0 {
 			s.operations++
-			op.Id = &mesos.OperationID{Value: proto.String(fmt.Sprint("o", s.operations))}
+			op.Id = &mesos.OperationID{Value: new(fmt.Sprint("o", s.operations))}
 		}
 		ops = append(ops, op)
 		conversions, err := resource.Convert(op)

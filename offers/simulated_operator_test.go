@@ -18,17 +18,17 @@ func (s *simulation) operate(call *master.Call) {
 	}
 	s.calls++
 	s.w.do(FromGateway{s.gateways[0].link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
-		Operate: &protocol.Operate{CallId: proto.Uint64(s.calls), Call: call}}}})
+		Operate: &protocol.Operate{CallId: new(s.calls), Call: call}}}})
 }
 
 // operateOnAgent makes a random operator call on an agent or its machine. The call may be invalid.
 func (s *simulation) operateOnAgent(a *simAgent) {
-	id, machine := cluster.AgentID(a.id), []*mesos.MachineID{{Hostname: proto.String(a.peer)}}
+	id, machine := cluster.AgentID(a.id), []*mesos.MachineID{{Hostname: new(a.peer)}}
 	switch s.r.IntN(7) {
 	case 0:
 		s.operate(&master.Call{Type: master.Call_DEACTIVATE_AGENT.Enum(), DeactivateAgent: &master.Call_DeactivateAgent{AgentId: id}})
 	case 1:
-		s.operate(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: id, MarkGone: proto.Bool(s.r.IntN(3) == 0)}})
+		s.operate(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: id, MarkGone: new(s.r.IntN(3) == 0)}})
 	case 2:
 		s.operate(&master.Call{Type: master.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &master.Call_ReactivateAgent{AgentId: id}})
 	case 3:
@@ -46,7 +46,7 @@ func (s *simulation) plan(machines []*mesos.MachineID, start int) {
 	schedule := &maintenance.Schedule{}
 	if len(machines) > 0 {
 		schedule.Windows = append(schedule.Windows, &maintenance.Window{MachineIds: machines,
-			Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(int64(start))}}})
+			Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: new(int64(start))}}})
 	}
 	s.operate(&master.Call{Type: master.Call_UPDATE_MAINTENANCE_SCHEDULE.Enum(),
 		UpdateMaintenanceSchedule: &master.Call_UpdateMaintenanceSchedule{Schedule: schedule}})

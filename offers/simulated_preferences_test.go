@@ -1,9 +1,11 @@
 package offers
 
 import (
-	"muster/offers/core/cluster"
 	"slices"
+
 	"strconv"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,7 +27,7 @@ var simMachines = []simMachine{
 
 func (m simMachine) info(peer string) *mesos.AgentInfo {
 	return &mesos.AgentInfo{Hostname: &peer, Domain: domain(m.domain), Attributes: []*mesos.Attribute{
-		{Name: proto.String("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &m.rack}},
+		{Name: new("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &m.rack}},
 		attribute("muster.pool:lab"),
 	}}
 }

@@ -1,9 +1,11 @@
 package offers
 
 import (
-	"muster/offers/core/cluster"
 	"slices"
+
 	"time"
+
+	"muster/offers/core/cluster"
 
 	"google.golang.org/protobuf/proto"
 
@@ -91,7 +93,7 @@ func (s *simulation) undo(a *simAgent) {
 
 func (s *simulation) setQuota(role string, guarantees map[string]*mesos.Value_Scalar) {
 	s.operate(&master.Call{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: &master.Call_UpdateQuota{
-		Force: proto.Bool(true), QuotaConfigs: []*quota.QuotaConfig{{Role: &role, Guarantees: guarantees}}}})
+		Force: new(true), QuotaConfigs: []*quota.QuotaConfig{{Role: &role, Guarantees: guarantees}}}})
 }
 
 // reoffer sets random weights, which causes all offers to be rescinded and made again.

@@ -3,8 +3,6 @@ package offers
 import (
 	"muster/offers/core/cluster"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -203,12 +201,12 @@ func (s *simulation) callOf(f *simFramework, call *scheduler.Call) Input {
 	s.calls++
 	call.FrameworkId = cluster.FrameworkID(f.id)
 	return FromGateway{f.gateway.link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-		CallId: proto.Uint64(s.calls), SessionId: proto.String(f.session), Call: call,
+		CallId: new(s.calls), SessionId: new(f.session), Call: call,
 	}}}}
 }
 
 func (f *simFramework) info() *mesos.FrameworkInfo {
-	info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), FailoverTimeout: proto.Float64(f.failover), Roles: f.roles}
+	info := &mesos.FrameworkInfo{User: new("u"), Name: new("n"), FailoverTimeout: new(f.failover), Roles: f.roles}
 	if f.pools != nil {
 		info.Labels = f.pools.Labels()
 	}
@@ -238,7 +236,7 @@ func (s *simulation) announce(f *simFramework, resume bool) {
 	if f.id != "" {
 		call.FrameworkId = cluster.FrameworkID(f.id)
 	}
-	sub := &protocol.Subscribe{SessionId: proto.String(f.session), Call: call, Resume: proto.Bool(resume)}
+	sub := &protocol.Subscribe{SessionId: new(f.session), Call: call, Resume: new(resume)}
 	s.w.do(FromGateway{f.gateway.link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: sub}}})
 	if resume && len(f.accepted) > 0 {
 		p := &protocol.Pending{FrameworkId: cluster.FrameworkID(f.id)}
@@ -251,7 +249,7 @@ func (s *simulation) announce(f *simFramework, resume bool) {
 
 func (s *simulation) register(a *simAgent) {
 	a.failed = false
-	r := &protocol.Register{Agent: a.machine.info(a.peer), Incarnation: proto.String(a.incarnation), Oversubscribed: a.revocable.Proto()}
+	r := &protocol.Register{Agent: a.machine.info(a.peer), Incarnation: new(a.incarnation), Oversubscribed: a.revocable.Proto()}
 	r.Agent.Resources, r.AcceptsIdleGuarantees = a.total.Proto(), new(true)
 	for _, c := range []mesos.AgentInfo_Capability_Type{mesos.AgentInfo_Capability_AGENT_DRAINING, mesos.AgentInfo_Capability_MULTI_ROLE,
 		mesos.AgentInfo_Capability_HIERARCHICAL_ROLE, mesos.AgentInfo_Capability_RESERVATION_REFINEMENT, mesos.AgentInfo_Capability_RESOURCE_PROVIDER,

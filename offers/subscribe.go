@@ -69,7 +69,7 @@ func (m *Master) validateSubscription(msg *protocol.Subscribe, call *scheduler.C
 	if p := msg.GetPrincipal(); p != "" {
 		if info.Principal == nil {
 			info = proto.CloneOf(info)
-			info.Principal = proto.String(p)
+			info.Principal = new(p)
 		} else if info.GetPrincipal() != p {
 			return nil, cluster.OfferPreferences{}, mesos.Errorf("Authenticated principal '%s' does not match principal '%s' set in `FrameworkInfo`",
 				p, info.GetPrincipal())
@@ -209,7 +209,7 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 // proposeConnected commits a framework's session ID to the replicated state and then establishes the session.
 func (m *Master) proposeConnected(f *cluster.Framework, s *cluster.Session, greet bool) {
 	op := &registry.Op{Op: &registry.Op_FrameworkConnected{FrameworkConnected: &registry.FrameworkConnected{
-		FrameworkId: f.Info.GetId(), SessionId: proto.String(s.ID),
+		FrameworkId: f.Info.GetId(), SessionId: new(s.ID),
 	}}}
 	m.Propose(op, func(err error) {
 		if f.Session != s || m.Frameworks[f.ID] != f {
@@ -241,7 +241,7 @@ func (m *Master) establishSession(f *cluster.Framework, greet bool) {
 			Type: scheduler.Event_SUBSCRIBED.Enum(),
 			Subscribed: &scheduler.Event_Subscribed{
 				FrameworkId: f.Info.GetId(), MasterInfo: m.Config.Info,
-				HeartbeatIntervalSeconds: proto.Float64(m.Config.HeartbeatInterval.Seconds()),
+				HeartbeatIntervalSeconds: new(m.Config.HeartbeatInterval.Seconds()),
 			},
 		}})
 	}

@@ -1,8 +1,6 @@
 package offers
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -86,7 +84,7 @@ func (m *Master) completeStatus(s *mesos.TaskStatus, a *cluster.Agent, t *task.T
 		s.AgentId = a.Info.GetId()
 	}
 	if s.Timestamp == nil {
-		s.Timestamp = proto.Float64(cluster.UnixSeconds(m.Now))
+		s.Timestamp = new(cluster.UnixSeconds(m.Now))
 	}
 	if needExecutor {
 		s.ExecutorId = cluster.ExecutorID(t.ExecutorID)

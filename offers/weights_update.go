@@ -1,8 +1,6 @@
 package offers
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -88,7 +86,7 @@ func (r *roles) recoverRoles() {
 	}
 	var first []*mesos.WeightInfo
 	for _, role := range cluster.SortedKeys(r.Config.Weights) {
-		first = append(first, &mesos.WeightInfo{Role: proto.String(role), Weight: proto.Float64(r.Config.Weights[role])})
+		first = append(first, &mesos.WeightInfo{Role: new(role), Weight: new(r.Config.Weights[role])})
 	}
 	r.ProposeWithRetry(updateWeights(first), func() { r.applyWeights(r.Registry.Weights()) })
 }

@@ -70,7 +70,7 @@ func dialWorkerThatCannotDialBack(t *testing.T, m *Mesh, f *identity.InitResult)
 	v, node := connectWorker(t, m, f), m.host.Libp2p()
 	v.SetStreamHandler(host.HelloProtocol, func(s network.Stream) {
 		defer s.Close()
-		hello := host.Hello{Introduction: identity.Introduction{Cluster: f.ClusterID, Certificate: v.Certificate}}
+		hello := host.Hello{Cluster: f.ClusterID, Certificate: v.Certificate}
 		_ = host.WriteFrame(s, host.MaxHello, hello) // Connect reports a failure
 		_, _ = io.Copy(io.Discard, s)
 	})

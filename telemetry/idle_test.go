@@ -40,7 +40,7 @@ func isClosed(c <-chan struct{}) bool {
 
 func TestIdleContainersArePolledRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := &manualSource{steadySource: steadySource{added: map[string]time.Time{}}}
+		src := &manualSource{added: map[string]time.Time{}}
 		m := startMonitor(t, src, nil)
 		idle := m.Idle()
 		if err := m.Add(Container{ID: "a", Cgroups: someCgroup}); err != nil {

@@ -54,7 +54,7 @@ func subscribe(ctx context.Context, address string, can ...mesos.FrameworkInfo_C
 // subscribeBy is like subscribe with an existing client, which the framework then owns.
 func subscribeBy(ctx context.Context, c *client.Client, can ...mesos.FrameworkInfo_Capability_Type) (*framework, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	info := &mesos.FrameworkInfo{User: proto.String("root"), Name: proto.String("bench"), FailoverTimeout: proto.Float64(600), Roles: []string{"*"}}
+	info := &mesos.FrameworkInfo{User: new("root"), Name: new("bench"), FailoverTimeout: proto.Float64(600), Roles: []string{"*"}}
 	for _, capability := range append(can, mesos.FrameworkInfo_Capability_MULTI_ROLE, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: capability.Enum()})
 	}
@@ -212,7 +212,7 @@ func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, e
 		infos = append(infos, &mesos.TaskInfo{
 			Name: &id, TaskId: &mesos.TaskID{Value: &id}, AgentId: o.GetAgentId(),
 			Resources: []*mesos.Resource{share, scalar("mem", 32)},
-			Command:   &mesos.CommandInfo{Shell: proto.Bool(false), Value: &t.argv[0], Arguments: t.argv},
+			Command:   &mesos.CommandInfo{Shell: new(false), Value: &t.argv[0], Arguments: t.argv},
 		})
 	}
 	begin := time.Now()

@@ -73,7 +73,7 @@ func cgroupRuns(dir, program string) bool {
 	if err != nil {
 		return false
 	}
-	for _, pid := range strings.Fields(string(pids)) {
+	for pid := range strings.FieldsSeq(string(pids)) {
 		name, err := os.ReadFile(filepath.Join("/proc", pid, "comm"))
 		if err == nil && strings.TrimSpace(string(name)) == program {
 			return true

@@ -50,7 +50,7 @@ func admission() (workloadResult, error) {
 // read. That is the first read in a format, for which everything must be encoded. Reads are spaced out so that the node
 // does not throttle them.
 func state() (workloadResult, error) {
-	s, err := sim.State{Failover: sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, Interval: time.Second}.Start()
+	s, err := sim.State{Agents: 40_000, Tasks: 10, Frameworks: 100, Interval: time.Second}.Start()
 	if err != nil {
 		return workloadResult{}, err
 	}
@@ -84,7 +84,7 @@ func state() (workloadResult, error) {
 func interference() (workloadResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
-	report, err := sim.Interference{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, Duration: 30 * time.Second}.Run(ctx)
+	report, err := sim.Interference{Agents: 10_000, Tasks: 10, Frameworks: 100, Duration: 30 * time.Second}.Run(ctx)
 	if err != nil {
 		return workloadResult{}, err
 	}

@@ -36,7 +36,7 @@ func openLargeCluster(do func(b *browser.Browser, address string) (workloadResul
 	}
 	served := make(chan error, 1)
 	go func() {
-		w := sim.WebUI{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, Changes: 100}
+		w := sim.WebUI{Agents: 10_000, Tasks: 10, Frameworks: 100, Changes: 100}
 		served <- w.Serve(ctx, l)
 	}()
 	defer func() { cancel(); err = errors.Join(err, <-served) }()

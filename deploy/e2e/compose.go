@@ -39,7 +39,7 @@ func ComposeImageWith(t *testing.T, tag string, volumes ...string) string {
 		NoError(t, err)
 		files = append(files, registry.File{Name: target, Body: string(program)})
 	}
-	for _, applet := range strings.Fields("sh cat grep httpd sleep sort wget") {
+	for applet := range strings.FieldsSeq("sh cat grep httpd sleep sort wget") {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
 	config := v1.Config{Env: []string{"PATH=/bin"}, Volumes: map[string]struct{}{}}

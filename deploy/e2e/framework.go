@@ -39,7 +39,7 @@ type Framework struct {
 func Subscribe(t *testing.T, d *Node, format client.Format, modify func(*mesos.FrameworkInfo)) *Framework {
 	t.Helper()
 	info := &mesos.FrameworkInfo{
-		User: proto.String("root"), Name: proto.String(t.Name()), FailoverTimeout: proto.Float64(600), Roles: []string{"*"},
+		User: new("root"), Name: new(t.Name()), FailoverTimeout: proto.Float64(600), Roles: []string{"*"},
 		Capabilities: []*mesos.FrameworkInfo_Capability{
 			{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}, {Type: mesos.FrameworkInfo_Capability_PARTITION_AWARE.Enum()},
 			{Type: mesos.FrameworkInfo_Capability_TASK_KILLING_STATE.Enum()},
@@ -253,10 +253,5 @@ func (f *Framework) SendMessage(agent *mesos.AgentID, executor, text string) err
 func (f *Framework) ReceivedMessage(text string) bool {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
-	for _, m := range f.messages {
-		if m == text {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(f.messages, text)
 }

@@ -119,7 +119,7 @@ func ScalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 // ReservedResource returns a resource that the admin has reserved.
 func ReservedResource(role, name string, amount float64) *mesos.Resource {
 	return &mesos.Resource{
-		Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &amount},
+		Name: new(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &amount},
 		Reservations: []*mesos.Resource_ReservationInfo{
 			{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &role, Principal: new("admin")},
 		},
@@ -131,7 +131,7 @@ func PersistentVolume(role, id string, amount float64) *mesos.Resource {
 	r := ReservedResource(role, "disk", amount)
 	r.Disk = &mesos.Resource_DiskInfo{
 		Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id, Principal: new("admin")},
-		Volume:      &mesos.Volume{ContainerPath: proto.String("data"), Mode: mesos.Volume_RW.Enum()},
+		Volume:      &mesos.Volume{ContainerPath: new("data"), Mode: mesos.Volume_RW.Enum()},
 	}
 	return r
 }

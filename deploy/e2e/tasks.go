@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -43,10 +41,10 @@ func WithCustomExecutor(t *testing.T, id string) func(*mesos.TaskInfo) {
 	}
 	return func(info *mesos.TaskInfo) {
 		info.Executor = &mesos.ExecutorInfo{
-			ExecutorId: &mesos.ExecutorID{Value: &id}, Name: proto.String("of the tests"), Resources: info.Resources,
+			ExecutorId: &mesos.ExecutorID{Value: &id}, Name: new("of the tests"), Resources: info.Resources,
 			Command: &mesos.CommandInfo{
-				Shell: proto.Bool(false), Value: proto.String("./executor"),
-				Uris: []*mesos.CommandInfo_URI{{Value: proto.String("file://" + path), Executable: proto.Bool(true), Extract: proto.Bool(false)}},
+				Shell: new(false), Value: new("./executor"),
+				Uris: []*mesos.CommandInfo_URI{{Value: new("file://" + path), Executable: new(true), Extract: new(false)}},
 			},
 		}
 		info.Command = nil
@@ -56,16 +54,16 @@ func WithCustomExecutor(t *testing.T, id string) func(*mesos.TaskInfo) {
 // WithSharedDir mounts a directory of the executor's sandbox at /mnt/mesos/sandbox/shared.
 func WithSharedDir(info *mesos.TaskInfo) {
 	info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
-		Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("shared"), Source: &mesos.Volume_Source{
+		Mode: mesos.Volume_RW.Enum(), ContainerPath: new("shared"), Source: &mesos.Volume_Source{
 			Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
-				Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: proto.String("shared")}}}}}
+				Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: new("shared")}}}}}
 }
 
 // LaunchPodOperation returns an operation that launches the tasks as a pod.
 func LaunchPodOperation(o *mesos.Offer, executor string, infos ...*mesos.TaskInfo) *mesos.Offer_Operation {
 	e := &mesos.ExecutorInfo{Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &executor}}
 	for name, v := range map[string]float64{"cpus": 0.05, "mem": 32, "disk": 10} {
-		e.Resources = append(e.Resources, &mesos.Resource{Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(),
+		e.Resources = append(e.Resources, &mesos.Resource{Name: new(name), Type: mesos.Value_SCALAR.Enum(),
 			Scalar: &mesos.Value_Scalar{Value: &v}, AllocationInfo: o.GetAllocationInfo()})
 	}
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{

@@ -8,8 +8,6 @@ import (
 	"time"
 	"uuid"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 )
@@ -49,7 +47,7 @@ func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		return nil, err
 	}
 	return &mesos.CheckStatusInfo{
-		Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckStatusInfo_Command{ExitCode: proto.Int32(int32(code))},
+		Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckStatusInfo_Command{ExitCode: new(int32(code))},
 	}, nil
 }
 

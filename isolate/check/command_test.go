@@ -12,8 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/offers/mesos"
@@ -150,9 +148,9 @@ func TestCommandProbeHasOwnEnvAndContainerUser(t *testing.T) {
 	})
 	secret := &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte("hush")}}
 	command := &mesos.CommandInfo{
-		Value: proto.String("test"), User: proto.String("root"),
+		Value: new("test"), User: new("root"),
 		Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{
-			{Name: proto.String("B"), Value: proto.String("3")}, {Name: proto.String("S"), Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secret},
+			{Name: new("B"), Value: new("3")}, {Name: new("S"), Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secret},
 		}},
 	}
 	target := Target{ID: "task", Driver: d}

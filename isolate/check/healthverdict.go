@@ -50,7 +50,7 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 	}
 	if err == nil {
 		report = h.reported == nil || !*h.reported
-		h.reported, h.failures = proto.Bool(true), 0
+		h.reported, h.failures = new(true), 0
 		return Verdict{Healthy: true}, report
 	}
 	if h.isStarting(now) {
@@ -60,7 +60,7 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 	if h.failures < min(h.Retries, h.maxFailures) && h.reported != nil && *h.reported {
 		return Verdict{Healthy: true}, false
 	}
-	h.reported = proto.Bool(false)
+	h.reported = new(false)
 	return Verdict{Failures: h.failures, Fatal: h.failures >= h.maxFailures, Reason: err.Error()}, true
 }
 

@@ -14,7 +14,7 @@ import (
 
 // TestHealth feeds one result per second to Health and checks which verdicts are reported.
 func TestHealth(t *testing.T) {
-	yes, no := proto.Bool(true), proto.Bool(false)
+	yes, no := new(true), new(false)
 	for _, c := range []struct {
 		name    string
 		h       *mesos.HealthCheck

@@ -15,8 +15,6 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 )
@@ -118,7 +116,7 @@ func (p *httpProbe) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		return nil, redactedError{err}
 	}
 	return &mesos.CheckStatusInfo{
-		Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: proto.Uint32(uint32(code))},
+		Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: new(uint32(code))},
 	}, nil
 }
 

@@ -55,7 +55,7 @@ func TestPlanDefaultsMatchMesos(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	far := ScheduleOf(&mesos.CheckInfo{DelaySeconds: proto.Float64(math.Inf(1)), IntervalSeconds: proto.Float64(math.NaN()), TimeoutSeconds: proto.Float64(1e300)})
+	far := ScheduleOf(&mesos.CheckInfo{DelaySeconds: new(math.Inf(1)), IntervalSeconds: new(math.NaN()), TimeoutSeconds: new(1e300)})
 	if far != (Schedule{Delay: math.MaxInt64, Timeout: math.MaxInt64}) {
 		t.Errorf("out-of-range values were not clamped: %+v", far)
 	}

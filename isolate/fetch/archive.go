@@ -14,6 +14,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -358,8 +359,8 @@ func (x *unpacker) link(name, target string) error {
 
 // finish applies the modes of the read-only directories, innermost first.
 func (x *unpacker) finish() error {
-	for i := len(x.readOnlyDirs) - 1; i >= 0; i-- {
-		if err := x.root.Chmod(x.readOnlyDirs[i].name, x.readOnlyDirs[i].mode); err != nil {
+	for _, dir := range slices.Backward(x.readOnlyDirs) {
+		if err := x.root.Chmod(dir.name, dir.mode); err != nil {
 			return err
 		}
 	}

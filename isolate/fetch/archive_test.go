@@ -19,8 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/offers/mesos"
@@ -151,7 +149,7 @@ func TestGzipFileIsUnpackedWithoutExtension(t *testing.T) {
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f.txt", "content")
 	no := uri(site.URL + "/f.txt.gz")
-	no.Extract = proto.Bool(false)
+	no.Extract = new(false)
 	s = spec(t, no)
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f.txt.gz", string(site.files["/f.txt.gz"]))

@@ -20,7 +20,6 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
@@ -67,14 +66,14 @@ func newFetcher(t *testing.T, size int64) *Fetcher {
 func uri(value string) *mesos.CommandInfo_URI { return &mesos.CommandInfo_URI{Value: &value} }
 
 func cached(value string) *mesos.CommandInfo_URI {
-	return &mesos.CommandInfo_URI{Value: &value, Cache: proto.Bool(true)}
+	return &mesos.CommandInfo_URI{Value: &value, Cache: new(true)}
 }
 
 // spec returns the Spec of a container with a new sandbox that runs as the test's own user.
 func spec(t *testing.T, uris ...*mesos.CommandInfo_URI) *isolate.Spec {
 	return &isolate.Spec{
 		ID: "c", Sandbox: t.TempDir(), User: strconv.Itoa(os.Geteuid()),
-		Command: &mesos.CommandInfo{Value: proto.String("true"), Uris: uris},
+		Command: &mesos.CommandInfo{Value: new("true"), Uris: uris},
 	}
 }
 
@@ -100,10 +99,10 @@ func TestFilesAreFetched(t *testing.T) {
 		t.Fatal(err)
 	}
 	tool := uri(site.URL + "/a/tool")
-	tool.Executable = proto.Bool(true)
+	tool.Executable = new(true)
 	query := uri(site.URL + "/a/tool?x=1")
 	named := uri("file://" + local)
-	named.OutputFile = proto.String("deep/in/it")
+	named.OutputFile = new("deep/in/it")
 	s := spec(t, tool, query, named, uri(local), uri("file://localhost"+local+"#sha256="+sha256Of("from here")))
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "tool", "over http")

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 )
@@ -122,7 +120,7 @@ func TestFilesAreFetchedByFTP(t *testing.T) {
 	printed := make(chan []string, 1)
 	go func() { printed <- serveFTP(control, "226 done\r\n") }()
 	s := spec(t, uri("ftp://joe:pass@"+control.Addr().String()+"/dir/a%20file"))
-	s.Command.Uris[0].OutputFile = proto.String("f")
+	s.Command.Uris[0].OutputFile = new("f")
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f", "by ftp")
 	all := strings.Join(<-printed, " ")

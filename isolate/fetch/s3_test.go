@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -60,8 +58,8 @@ func TestS3CacheEntriesDependOnAllCredentials(t *testing.T) {
 func TestS3CredentialsMayBeSecrets(t *testing.T) {
 	s := spec(t)
 	s.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{
-		{Name: proto.String("AWS_ACCESS_KEY_ID"), Value: proto.String("id")},
-		{Name: proto.String("AWS_SECRET_ACCESS_KEY"), Type: mesos.Environment_Variable_SECRET.Enum()},
+		{Name: new("AWS_ACCESS_KEY_ID"), Value: new("id")},
+		{Name: new("AWS_SECRET_ACCESS_KEY"), Type: mesos.Environment_Variable_SECRET.Enum()},
 	}}
 	s.Env = []string{"AWS_SECRET_ACCESS_KEY=resolved"}
 	if got := (&job{spec: s}).objectStore(&url.URL{}); got.AccessKeyID != "id" || got.SecretAccessKey != "resolved" {

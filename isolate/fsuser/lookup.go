@@ -115,7 +115,7 @@ func (a *accounts) addGroups(groups []int, name string) []int {
 		return groups
 	}
 	line, _ := a.query("initgroups", name)
-	for _, field := range strings.Fields(strings.TrimPrefix(line, name)) {
+	for field := range strings.FieldsSeq(strings.TrimPrefix(line, name)) {
 		if gid, err := strconv.Atoi(field); err == nil && !slices.Contains(groups, gid) {
 			groups = append(groups, gid)
 		}

@@ -3,6 +3,7 @@ package image
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -61,7 +62,7 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 	if out == nil {
 		out = &mesos.CommandInfo{}
 	}
-	out.Shell, out.Value, out.Arguments = proto.Bool(false), &argv[0], argv
+	out.Shell, out.Value, out.Arguments = new(false), &argv[0], argv
 	return out, nil
 }
 
@@ -144,8 +145,6 @@ func overrideEnv(env []string, more map[string]string) []string {
 		name, value, _ := strings.Cut(v, "=")
 		all[name] = value
 	}
-	for name, value := range more {
-		all[name] = value
-	}
+	maps.Copy(all, more)
 	return environ(all)
 }

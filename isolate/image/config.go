@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,10 +92,8 @@ func (g GC) withDefaults() (GC, error) {
 	case g.Interval < 0 || g.MaxAge < 0:
 		return g, fmt.Errorf("%w: image_gc_config: durations must not be negative", ErrConfig)
 	}
-	for _, name := range g.Excluded {
-		if name == "" {
-			return g, fmt.Errorf("%w: image_gc_config: excluded_images: every image needs docker.name", ErrConfig)
-		}
+	if slices.Contains(g.Excluded, "") {
+		return g, fmt.Errorf("%w: image_gc_config: excluded_images: every image needs docker.name", ErrConfig)
 	}
 	return g, nil
 }

@@ -85,7 +85,7 @@ func TestTagResolvesToItsIndex(t *testing.T) {
 	var index v1.ImageIndex = empty.Index
 	for _, p := range []v1.Platform{{OS: "linux", Architecture: "s390x"}, format.Platform} {
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{
-			Add: imageVersion(t, p.Architecture), Descriptor: v1.Descriptor{Platform: &p},
+			Add: imageVersion(t, p.Architecture), Platform: &p,
 		})
 		got := s.mustResolve(t, r.PushIndex("app:1", index))
 		if want, err := index.Digest(); err != nil || got.Current != want.String() {

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/docker/go-units"
-	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
 	"muster/isolate/session"
@@ -200,7 +199,7 @@ var parameters = map[string]func(o *options, value string) error{
 		if v != "unconfined" {
 			return fmt.Errorf("%q is not supported, only unconfined", v)
 		}
-		o.linux().Seccomp = &mesos.SeccompInfo{Unconfined: proto.Bool(true)}
+		o.linux().Seccomp = &mesos.SeccompInfo{Unconfined: new(true)}
 		return nil
 	},
 	"security-opt": func(o *options, v string) error {
@@ -339,7 +338,7 @@ func (o *options) setShm(v string) error {
 	if err != nil || n <= 0 || n>>20 > math.MaxUint32 {
 		return fmt.Errorf("%q is not a valid size", v)
 	}
-	o.linux().ShmSize = proto.Uint32(uint32(max(1, n>>20)))
+	o.linux().ShmSize = new(uint32(max(1, n>>20)))
 	return nil
 }
 

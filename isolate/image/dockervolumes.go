@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -25,7 +23,7 @@ func (o *options) setVolume(v string) error {
 	}
 	readOnly := false
 	if len(parts) == 3 {
-		for _, option := range strings.Split(parts[2], ",") {
+		for option := range strings.SplitSeq(parts[2], ",") {
 			readOnly = readOnly || option == "ro"
 			if option != "ro" && !slices.Contains(ignoredVolumeOptions, option) {
 				return fmt.Errorf("%q: option %q is not supported", v, option)
@@ -64,7 +62,7 @@ func dockerVolume(driver, name string, options ...*mesos.Parameter) *mesos.Volum
 func (o *options) setMount(v string) error {
 	kind, source, target, readOnly := "volume", "", "", false
 	var memory []*mesos.Parameter
-	for _, option := range strings.Split(v, ",") {
+	for option := range strings.SplitSeq(v, ",") {
 		name, value, _ := strings.Cut(option, "=")
 		switch name {
 		case "type":
@@ -76,7 +74,7 @@ func (o *options) setMount(v string) error {
 		case "readonly", "ro":
 			readOnly = value != "false" && value != "0"
 		case "tmpfs-size", "tmpfs-mode":
-			memory = append(memory, &mesos.Parameter{Key: proto.String(strings.TrimPrefix(name, "tmpfs-")), Value: &value})
+			memory = append(memory, &mesos.Parameter{Key: new(strings.TrimPrefix(name, "tmpfs-")), Value: &value})
 		case "bind-propagation", "consistency":
 			if !slices.Contains(ignoredVolumeOptions, value) {
 				return fmt.Errorf("%q: %s is not supported", v, option)

@@ -139,8 +139,8 @@ func TestPullSelectsPlatformFromIndex(t *testing.T) {
 	other := registry.Image(t, v1.Config{User: "other"}, text(t, "a", "2"))
 	index := func(arch string) v1.ImageIndex {
 		return mutate.AppendManifests(empty.Index,
-			mutate.IndexAddendum{Add: other, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: "s390x"}}},
-			mutate.IndexAddendum{Add: ours, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}})
+			mutate.IndexAddendum{Add: other, Platform: &v1.Platform{OS: "linux", Architecture: "s390x"}},
+			mutate.IndexAddendum{Add: ours, Platform: &v1.Platform{OS: "linux", Architecture: arch}})
 	}
 	if img := s.mustPull(t, Request{Name: r.PushIndex("many:1", index(format.Platform.Architecture))}); img.Run.User != "ours" {
 		t.Errorf("got the image for the wrong platform: %q", img.Run.User)

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 
@@ -25,7 +24,7 @@ const manifestGETs = "GET /v2/app/manifests/"
 
 func pushIndexed(t *testing.T, r *registry.Registry, version string) string {
 	return r.PushIndex("app:prod", mutate.AppendManifests(empty.Index, mutate.IndexAddendum{
-		Add: imageVersion(t, version), Descriptor: v1.Descriptor{Platform: &format.Platform},
+		Add: imageVersion(t, version), Platform: &format.Platform,
 	}))
 }
 

@@ -23,8 +23,8 @@ import (
 
 // The cases follow the tables in Mesos's docs/container-image.md and docs/isolators/docker-runtime.md.
 func TestCommandOfTypeMesos(t *testing.T) {
-	value, sh := proto.String("value"), proto.Bool(true)
-	no := proto.Bool(false)
+	value, sh := new("value"), new(true)
+	no := new(false)
 	for _, c := range []struct {
 		task *mesos.CommandInfo
 		want [4]string // results for images with neither Cmd nor Entrypoint, only Cmd, only Entrypoint, and both
@@ -44,7 +44,7 @@ func TestCommandOfTypeMesos(t *testing.T) {
 
 // The expected results match the behaviour of `docker run`.
 func TestCommandOfTypeDocker(t *testing.T) {
-	no, value := proto.Bool(false), proto.String("value")
+	no, value := new(false), new("value")
 	for _, c := range []struct {
 		task *mesos.CommandInfo
 		want [4]string
@@ -75,7 +75,7 @@ func table(t *testing.T, task *mesos.CommandInfo, want [4]string, docker bool) {
 
 func TestTaskEnvironmentOverridesImage(t *testing.T) {
 	r := Run{Env: []string{"PATH=/image", "A=image", "B=image", "MESOS_SANDBOX=/image", "MESOS_OWN=image", "bad", "=bad"}}
-	task := &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("A"), Value: proto.String("task")}}}}
+	task := &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("A"), Value: new("task")}}}}
 	got := r.environment([]string{"PATH=/node", "A=task", "MESOS_SANDBOX=/mnt", "C=x=y", "USER=root"}, task, "ann", "/home/ann")
 	want := []string{"A=task", "B=image", "C=x=y", "HOME=/home/ann", "MESOS_OWN=image", "MESOS_SANDBOX=/mnt", "PATH=/image", "USER=ann"}
 	if !slices.Equal(got, want) {
@@ -130,7 +130,7 @@ func TestFindUserReadsImageFiles(t *testing.T) {
 
 // container returns a Spec with the given ContainerInfo.
 func container(t *testing.T, c *mesos.ContainerInfo) *isolate.Spec {
-	return &isolate.Spec{ID: "c1", Container: c, Command: &mesos.CommandInfo{Shell: proto.Bool(false)}, Sandbox: t.TempDir(), Env: []string{"PATH=/node"}}
+	return &isolate.Spec{ID: "c1", Container: c, Command: &mesos.CommandInfo{Shell: new(false)}, Sandbox: t.TempDir(), Env: []string{"PATH=/node"}}
 }
 
 func mesosImage(name string) *mesos.ContainerInfo {
@@ -150,9 +150,9 @@ func TestStepAppliesImageConfig(t *testing.T) {
 	full := r.Push("x:1", registry.Image(t, config, users(t)))
 	spec := container(t, mesosImage(full))
 	spec.Container.Volumes = []*mesos.Volume{
-		{Mode: mesos.Volume_RO.Enum(), ContainerPath: proto.String("img"), Image: dockerImage(full)},
-		{Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("/rw"), Image: dockerImage(full)},
-		{Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("other"), HostPath: proto.String("/x")},
+		{Mode: mesos.Volume_RO.Enum(), ContainerPath: new("img"), Image: dockerImage(full)},
+		{Mode: mesos.Volume_RW.Enum(), ContainerPath: new("/rw"), Image: dockerImage(full)},
+		{Mode: mesos.Volume_RW.Enum(), ContainerPath: new("other"), HostPath: new("/x")},
 	}
 	given := proto.CloneOf(spec.Container)
 	again, restart := *spec, *spec
@@ -173,7 +173,7 @@ func TestStepAppliesImageConfig(t *testing.T) {
 	// After a daemon restart, Prepare uses the same image even though the tag has moved.
 	r.Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"moved"}}, text(t, "b", "")))
 	s = open(t, s.cfg)
-	again.Container.GetMesos().GetImage().Cached = proto.Bool(false)
+	again.Container.GetMesos().GetImage().Cached = new(false)
 	if err := s.Step().Prepare(t.Context(), &again); err != nil || !slices.Equal(again.Root.Layers, root.Layers) {
 		t.Errorf("again: %+v %v", again.Root, err)
 	}
@@ -225,7 +225,7 @@ func TestTaskUserPrecedence(t *testing.T) {
 				}
 			}
 			spec := &isolate.Spec{ID: isolate.ID("c" + kind.String()), Container: info, User: c.framework, Sandbox: t.TempDir(),
-				Command: &mesos.CommandInfo{Shell: proto.Bool(false)}}
+				Command: &mesos.CommandInfo{Shell: new(false)}}
 			if c.task != "" {
 				spec.Command.User = &c.task
 			}
@@ -269,7 +269,7 @@ func TestImageCannotMapUserToRoot(t *testing.T) {
 func TestEnvParameterWithoutValueRemovesVariable(t *testing.T) {
 	o := &options{unsetEnv: []string{"USER", "A", "OWN"}}
 	task := &mesos.CommandInfo{Environment: &mesos.Environment{
-		Variables: []*mesos.Environment_Variable{{Name: proto.String("OWN")}},
+		Variables: []*mesos.Environment_Variable{{Name: new("OWN")}},
 	}}
 	for image, want := range map[string]string{"A=1": "B=2 OWN=3", "USER=git": "B=2 OWN=3 USER=git"} {
 		got := o.removeUnset([]string{"A=1", "B=2", "OWN=3", "USER=git"}, []string{image}, task)
@@ -341,7 +341,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", asked, got, err, want)
 		}
 	}
-	info.Docker.Privileged = proto.Bool(true)
+	info.Docker.Privileged = new(true)
 	if _, err := prepare(); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "allow_privileged") {
 		t.Errorf("privileged: %v", err)
 	}
@@ -367,10 +367,10 @@ func TestDockerParametersAreApplied(t *testing.T) {
 func TestUnsupportedImagesAreRejected(t *testing.T) {
 	s := open(t, Config{})
 	for want, image := range map[string]*mesos.Image{
-		"Appc images are not supported": {Type: mesos.Image_APPC.Enum(), Appc: &mesos.Image_Appc{Name: proto.String("x")}},
+		"Appc images are not supported": {Type: mesos.Image_APPC.Enum(), Appc: &mesos.Image_Appc{Name: new("x")}},
 		"needs its docker.name":         {Type: mesos.Image_DOCKER.Enum()},
-		"no secret_dir": {Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: proto.String("x"),
-			Config: &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: proto.String("n")}}}},
+		"no secret_dir": {Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: new("x"),
+			Config: &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: new("n")}}}},
 	} {
 		info := mesosImage("")
 		info.Mesos.Image = image

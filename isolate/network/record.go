@@ -87,7 +87,7 @@ func (r record) infos() ([]*mesos.NetworkInfo, error) {
 				kind = mesos.NetworkInfo_IPv6
 			}
 			info.IpAddresses = append(info.IpAddresses, &mesos.NetworkInfo_IPAddress{
-				Protocol: kind.Enum(), IpAddress: proto.String(a.Addr().String()),
+				Protocol: kind.Enum(), IpAddress: new(a.Addr().String()),
 			})
 		}
 		out = append(out, info)

@@ -66,7 +66,7 @@ func requestedDockerNetworks(spec *isolate.Spec) ([]request, error) {
 		if len(infos) > 0 {
 			info = proto.CloneOf(infos[0])
 		}
-		info.Name = proto.String(Name)
+		info.Name = new(Name)
 	case mesos.ContainerInfo_DockerInfo_USER:
 		switch {
 		case len(infos) != 1:

@@ -65,10 +65,10 @@ type kernelOption struct {
 // kernelOptions is ordered so that each operation needs only its own option and earlier ones.
 var kernelOptions = []kernelOption{
 	{name: "BRIDGE", module: "bridge", try: func() error {
-		return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "probe0"}})
+		return netlink.LinkAdd(&netlink.Bridge{Name: "probe0"})
 	}},
 	{name: "VETH", module: "veth", try: func() error {
-		return netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "probe1"}, PeerName: "probe2"})
+		return netlink.LinkAdd(&netlink.Veth{Name: "probe1", PeerName: "probe2"})
 	}},
 	{name: "NF_TABLES", module: "nf_tables", try: tryFilter(nftables.TableFamilyIPv4, nft.Accept)},
 	{name: "NFT_CT", module: "nft_ct", try: tryFilter(nftables.TableFamilyIPv4, nft.Established)},

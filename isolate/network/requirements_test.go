@@ -28,7 +28,7 @@ func TestUnknownKernelFeatureIsAFault(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	for name, try := range map[string]func() error{
 		"DEVICE": func() error {
-			return netlink.LinkAdd(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Name: "probe0"}, LinkType: "absent"})
+			return netlink.LinkAdd(&netlink.GenericLink{Name: "probe0", LinkType: "absent"})
 		},
 		"FAMILY":     tryFilter(nftables.TableFamily(unix.NFPROTO_NUMPROTO), nft.Accept),
 		"EXPRESSION": tryFilter(nftables.TableFamilyBridge, nft.Rule{&expr.Masq{}}), // exists only for IP

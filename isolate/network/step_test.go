@@ -102,13 +102,13 @@ func (b *bench) checkNoLeftovers() {
 func named(names ...string) *mesos.ContainerInfo {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	for _, n := range names {
-		c.NetworkInfos = append(c.NetworkInfos, &mesos.NetworkInfo{Name: proto.String(n)})
+		c.NetworkInfos = append(c.NetworkInfos, &mesos.NetworkInfo{Name: new(n)})
 	}
 	return c
 }
 
 func docker(mode mesos.ContainerInfo_DockerInfo_Network, parameters ...string) *mesos.ContainerInfo {
-	d := &mesos.ContainerInfo_DockerInfo{Image: proto.String("i"), Network: mode.Enum()}
+	d := &mesos.ContainerInfo_DockerInfo{Image: new("i"), Network: mode.Enum()}
 	for i := 0; i+1 < len(parameters); i += 2 {
 		d.Parameters = append(d.Parameters, &mesos.Parameter{Key: &parameters[i], Value: &parameters[i+1]})
 	}
@@ -212,7 +212,7 @@ func TestDockerNoneNetworkHasOnlyLoopback(t *testing.T) {
 func TestPrepareReusesExistingNetwork(t *testing.T) {
 	b := newBench(t)
 	c := named(network.Name)
-	c.Hostname = proto.String("web")
+	c.Hostname = new("web")
 	spec := b.spec("one", c)
 	spec.Hostname = "web"
 	n := b.prepare(spec)
@@ -395,7 +395,7 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 	b.plugin("five", answer)
 	b.plugin("map", answer)
 	c := named("five", "list")
-	c.NetworkInfos[0].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("app"), Value: proto.String("web")}}}
+	c.NetworkInfos[0].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("app"), Value: new("web")}}}
 	c.NetworkInfos[1].PortMappings = []*mesos.NetworkInfo_PortMapping{mapping(8080, 80, "tcp")}
 	n := b.prepare(b.spec("c", c))
 	if len(n.Infos) != 2 || address(n) != "10.5.0.7" || n.Infos[0].GetIpAddresses()[1].GetProtocol() != mesos.NetworkInfo_IPv6 ||

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 )
@@ -64,7 +62,7 @@ func TestVariablesMayReferToSecrets(t *testing.T) {
 	variable := func(name string, s *mesos.Secret) *mesos.Environment_Variable {
 		return &mesos.Environment_Variable{Name: &name, Type: mesos.Environment_Variable_SECRET.Enum(), Secret: s}
 	}
-	plain := &mesos.Environment_Variable{Name: proto.String("A"), Value: proto.String("1")}
+	plain := &mesos.Environment_Variable{Name: new("A"), Value: new("1")}
 	spec := &isolate.Spec{Env: []string{"A=1"}, Command: &mesos.CommandInfo{Environment: &mesos.Environment{
 		Variables: []*mesos.Environment_Variable{plain, variable("PASSWORD", reference("db", "password"))}}}}
 	s := Step{Dir: kept(t)}

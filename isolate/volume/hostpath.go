@@ -22,7 +22,7 @@ type allowedPath struct {
 // parseAllowed parses a list such as "/srv,/etc/ssl:ro".
 func parseAllowed(list string) ([]allowedPath, error) {
 	var all []allowedPath
-	for _, one := range strings.Split(list, ",") {
+	for one := range strings.SplitSeq(list, ",") {
 		if one = strings.TrimSpace(one); one == "" {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"muster/isolate"
@@ -68,11 +69,11 @@ func makeInSandbox(spec *isolate.Spec, sandbox, p string) error {
 		}
 		missing = append(missing, dir)
 	}
-	for i := len(missing) - 1; i >= 0; i-- {
-		if err := root.Mkdir(missing[i], 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+	for _, name := range slices.Backward(missing) {
+		if err := root.Mkdir(name, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		if err := root.Lchown(missing[i], int(owner.Uid), int(owner.Gid)); err != nil {
+		if err := root.Lchown(name, int(owner.Uid), int(owner.Gid)); err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func New(cfg Config) (*Step, error) {
 	}
 	s := &Step{secrets: cfg.Secrets, local: cfg.LocalDir, groups: cfg.GroupDir, host: host}
 	s.mountRecords, s.fstab = cfg.MountRecords, "/etc/fstab"
-	for _, dir := range strings.Split(cfg.CreatableDirs, ":") {
+	for dir := range strings.SplitSeq(cfg.CreatableDirs, ":") {
 		if dir == "" {
 			continue
 		}

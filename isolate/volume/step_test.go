@@ -38,7 +38,7 @@ func asSecret(text, to string) *mesos.Volume {
 }
 
 func docker(driver, to string, options ...string) *mesos.Volume {
-	d := &mesos.Volume_Source_DockerVolume{Driver: &driver, Name: proto.String("cache"), DriverOptions: &mesos.Parameters{}}
+	d := &mesos.Volume_Source_DockerVolume{Driver: &driver, Name: new("cache"), DriverOptions: &mesos.Parameters{}}
 	for i := 0; i < len(options); i += 2 {
 		d.DriverOptions.Parameter = append(d.DriverOptions.Parameter, &mesos.Parameter{Key: &options[i], Value: &options[i+1]})
 	}
@@ -124,9 +124,9 @@ func TestHostPathsMustBeAllowed(t *testing.T) {
 }
 
 func TestLegacyHostPathField(t *testing.T) {
-	got, _, err := prepared(t, step(t, "/etc", ""), &mesos.Volume{Mode: ro.Enum(), ContainerPath: proto.String("/conf"), HostPath: proto.String("/etc")})
+	got, _, err := prepared(t, step(t, "/etc", ""), &mesos.Volume{Mode: ro.Enum(), ContainerPath: new("/conf"), HostPath: new("/etc")})
 	expectVolume(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/conf", ReadOnly: true}, err)
-	got, sp, err := prepared(t, step(t, "", ""), &mesos.Volume{Mode: rw.Enum(), ContainerPath: proto.String("/cache"), HostPath: proto.String("own")})
+	got, sp, err := prepared(t, step(t, "", ""), &mesos.Volume{Mode: rw.Enum(), ContainerPath: new("/cache"), HostPath: new("own")})
 	expectVolume(t, got, isolate.Volume{Source: filepath.Join(sp.Sandbox, "own"), Within: sp.Sandbox, Target: "/cache"}, err)
 }
 
@@ -256,7 +256,7 @@ func TestSecretsAreNotWrittenToDisk(t *testing.T) {
 func TestSecretReferenceNeedsASecretDirectory(t *testing.T) {
 	s := step(t, "", "")
 	reference := asSecret("", "a")
-	reference.Source.Secret = &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: proto.String("key")}}
+	reference.Source.Secret = &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: new("key")}}
 	_, _, err := prepared(t, s, reference)
 	expectRejected(t, err, "this node has no secret_dir")
 }
@@ -285,12 +285,12 @@ func TestMemory(t *testing.T) {
 	}
 	sp := spec(t)
 	sp.Container.Docker = &mesos.ContainerInfo_DockerInfo{Parameters: []*mesos.Parameter{
-		{Key: proto.String("env"), Value: proto.String("A=1")}, {Key: proto.String("tmpfs"), Value: proto.String("/run/x:ro,size=1m")},
+		{Key: new("env"), Value: new("A=1")}, {Key: new("tmpfs"), Value: new("/run/x:ro,size=1m")},
 	}}
 	if err := s.Prepare(t.Context(), sp); err != nil {
 		t.Fatal(err)
 	}
-	expectVolume(t, sp.Volumes[0], isolate.Volume{Memory: proto.String("mode=1777,size=1m"), Target: "/run/x", ReadOnly: true}, nil)
+	expectVolume(t, sp.Volumes[0], isolate.Volume{Memory: new("mode=1777,size=1m"), Target: "/run/x", ReadOnly: true}, nil)
 	*sp.Container.Docker.Parameters[1].Value = "run"
 	expectRejected(t, s.Prepare(t.Context(), sp), `parameter tmpfs of DockerInfo: "run": not an absolute path`)
 }
@@ -322,7 +322,7 @@ func TestNamedVolumesPersist(t *testing.T) {
 		expectRejected(t, err, "not a valid volume name")
 	}
 	path := docker("local", "/data")
-	path.Source.DockerVolume.Name = proto.String("/etc")
+	path.Source.DockerVolume.Name = new("/etc")
 	_, _, err = prepared(t, s, path)
 	expectRejected(t, err, "host path /etc is not allowed on this node")
 	got, _, err := prepared(t, step(t, "/etc", ""), path)
@@ -383,7 +383,7 @@ func TestDefaultContainerInfoIsApplied(t *testing.T) {
 }
 
 func TestPrepareSkipsImagesAndKeepsCallersSpec(t *testing.T) {
-	image := &mesos.Volume{Mode: ro.Enum(), ContainerPath: proto.String("/i"), Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum()}}
+	image := &mesos.Volume{Mode: ro.Enum(), ContainerPath: new("/i"), Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum()}}
 	asked := spec(t, image, host("/etc", "/a", ro))
 	sp := *asked
 	sp.Volumes = make([]isolate.Volume, 0, 4)
@@ -399,7 +399,7 @@ func TestPrepareSkipsImagesAndKeepsCallersSpec(t *testing.T) {
 }
 
 func TestUnsupportedVolumesAreRejected(t *testing.T) {
-	csi := &mesos.Volume{Mode: rw.Enum(), ContainerPath: proto.String("/a"), Source: &mesos.Volume_Source{Type: mesos.Volume_Source_CSI_VOLUME.Enum()}}
+	csi := &mesos.Volume{Mode: rw.Enum(), ContainerPath: new("/a"), Source: &mesos.Volume_Source{Type: mesos.Volume_Source_CSI_VOLUME.Enum()}}
 	_, _, err := prepared(t, step(t, "", ""), csi)
 	expectRejected(t, err, `volume at "/a": source.type CSI_VOLUME is not supported`)
 	shared := host("/etc", "/a", rw)

@@ -68,7 +68,7 @@ var memoryOptions = map[string]string{
 func Tmpfs(options string) (isolate.Volume, error) {
 	var v isolate.Volume
 	kept := []string{"mode=1777"} // a later mode option overrides this default
-	for _, o := range strings.Split(options, ",") {
+	for o := range strings.SplitSeq(options, ",") {
 		name, value, _ := strings.Cut(o, "=")
 		switch name {
 		case "", "rw", "nosuid", "nodev", "exec":

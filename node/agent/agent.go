@@ -10,8 +10,6 @@ import (
 	"time"
 	"uuid"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/apicontainer"
 	"muster/node/agent/checkpoint"
@@ -334,10 +332,10 @@ func (a *Agent) saveAgent() {
 		r.AgentId = &mesos.AgentID{Value: &id}
 	}
 	if a.draining != nil {
-		r.Drain, r.DrainStartNanoseconds = a.draining.config, proto.Int64(a.draining.began.UnixNano())
+		r.Drain, r.DrainStartNanoseconds = a.draining.config, new(a.draining.began.UnixNano())
 	}
 	if a.offline.persisted {
-		r.OfflineNanoseconds = proto.Int64(a.offline.since.UnixNano())
+		r.OfflineNanoseconds = new(a.offline.since.UnixNano())
 	}
 	a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_Agent{Agent: r}})
 }

@@ -14,8 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/apicontainer"
@@ -244,7 +242,7 @@ func TestNestedContainerCountIsLimited(t *testing.T) {
 		if launched != apicontainer.MaxNested {
 			t.Errorf("launched %d nested containers, want the limit MaxNested", launched)
 		}
-		r.mustLaunch(&mesos.ContainerID{Value: proto.String("apart")})
+		r.mustLaunch(&mesos.ContainerID{Value: new("apart")})
 	})
 }
 
@@ -447,9 +445,9 @@ func TestNestedContainerHostnameRequiresOwnNetwork(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		named := func(networks ...*mesos.NetworkInfo) *mesos.ContainerInfo {
-			return &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Hostname: proto.String("web"), NetworkInfos: networks}
+			return &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Hostname: new("web"), NetworkInfos: networks}
 		}
-		apart := &mesos.NetworkInfo{Name: proto.String("apart")}
+		apart := &mesos.NetworkInfo{Name: new("apart")}
 		a, b := command("a"), command("b")
 		a.Container, b.Container = named(), named(apart)
 		r.group(frameworkInfo(), defaultExecutor("e"), a, b)
@@ -459,7 +457,7 @@ func TestNestedContainerHostnameRequiresOwnNetwork(t *testing.T) {
 			}
 		}
 		for name, c := range map[string]*mesos.ContainerInfo{"": named(), "web": named(apart)} {
-			id := &mesos.ContainerID{Value: proto.String("x" + name), Parent: &mesos.ContainerID{Value: proto.String(string(r.root("a")))}}
+			id := &mesos.ContainerID{Value: new("x" + name), Parent: &mesos.ContainerID{Value: new(string(r.root("a")))}}
 			if _, err := r.agent.LaunchContainer(t.Context(), &agentv1.Call_LaunchContainer{ContainerId: id, Command: a.Command, Container: c}); err != nil {
 				t.Fatal(err)
 			}

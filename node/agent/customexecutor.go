@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/executorstream"
@@ -179,7 +177,7 @@ func (c *customExecutor) stop(grace time.Duration, v *verdict.Verdict) {
 	now := time.Now()
 	e.Stop = &workload.ExecutorStop{Deadline: now.Add(grace), Verdict: v}
 	change := e.NewChange()
-	change.ShutdownNanoseconds, change.GraceNanoseconds = proto.Int64(now.UnixNano()), proto.Int64(int64(grace))
+	change.ShutdownNanoseconds, change.GraceNanoseconds = new(now.UnixNano()), new(int64(grace))
 	if v != nil {
 		change.State, change.Reason, change.Message = v.State.Enum(), v.Reason, &v.Message
 	}

@@ -43,7 +43,7 @@ func (r *rig) runOn(f *mesos.FrameworkInfo, starts bool, t *mesos.TaskInfo) {
 
 func (r *rig) executor(id string) *fakeExecutor {
 	return &fakeExecutor{r: r, id: id, call: &executorv1.Call{
-		FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, ExecutorId: &mesos.ExecutorID{Value: &id},
+		FrameworkId: &mesos.FrameworkID{Value: new("f")}, ExecutorId: &mesos.ExecutorID{Value: &id},
 	}}
 }
 
@@ -467,14 +467,14 @@ func TestEachKillReachesTheExecutor(t *testing.T) {
 func TestExecutorInContainerNetworkGetsSocketAndHint(t *testing.T) {
 	docker := func(n mesos.ContainerInfo_DockerInfo_Network) *mesos.ContainerInfo {
 		return &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(),
-			Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("i"), Network: n.Enum()}}
+			Docker: &mesos.ContainerInfo_DockerInfo{Image: new("i"), Network: n.Enum()}}
 	}
 	for name, c := range map[string]struct {
 		container *mesos.ContainerInfo
 		socket    bool
 	}{
 		"network without a name": {&mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{}}}, false},
-		"named network":          {&mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: proto.String("muster")}}}, true},
+		"named network":          {&mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new("muster")}}}, true},
 		"docker, host":           {docker(mesos.ContainerInfo_DockerInfo_HOST), false},
 		"docker, bridge":         {docker(mesos.ContainerInfo_DockerInfo_BRIDGE), true},
 	} {
@@ -747,7 +747,7 @@ func TestDroppedGroupReleasesResources(t *testing.T) {
 		with, without := of(e, command("with")), of(e, command("without"))
 		with.Resources = append(with.Resources, v2)
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
-			Framework: frameworkInfo(), Executor: e, Tasks: []*mesos.TaskInfo{with, without}, LaunchExecutor: proto.Bool(true),
+			Framework: frameworkInfo(), Executor: e, Tasks: []*mesos.TaskInfo{with, without}, LaunchExecutor: new(true),
 		}}})
 		r.settle()
 		r.wantStates("with", lost)

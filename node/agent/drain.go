@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
@@ -64,7 +62,7 @@ func (a *Agent) killTasksForDrain() {
 		}
 		k := workload.Kill{Grace: a.drainGrace(t)}
 		if a.draining.config.GetMaxGracePeriod() != nil {
-			k.Policy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(k.Grace))}}
+			k.Policy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(k.Grace))}}
 		}
 		a.kill(t, k)
 		if limit := a.draining.config.GetMaxGracePeriod(); limit != nil {

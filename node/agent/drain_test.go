@@ -5,8 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -18,9 +16,9 @@ const (
 
 func (r *rig) drain(most time.Duration, gone bool) {
 	r.t.Helper()
-	config := &mesos.DrainConfig{MarkGone: proto.Bool(gone)}
+	config := &mesos.DrainConfig{MarkGone: new(gone)}
 	if most > 0 {
-		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(most))}
+		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: new(int64(most))}
 	}
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: config}}})
 	r.settle()

@@ -3,8 +3,6 @@ package agent
 import (
 	"cmp"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/inventory"
 	"muster/node/agent/sandbox"
@@ -42,8 +40,8 @@ func (a *Agent) executorOf(f *workload.Framework, task *mesos.TaskInfo, info *me
 		return e
 	}
 	return a.newExecutor(f, id, &checkpoint.ExecutorLaunch{
-		FrameworkId: &mesos.FrameworkID{Value: proto.String(f.ID)}, Info: info,
-		User: proto.String(cmp.Or(info.GetCommand().GetUser(), f.Info.GetUser())),
+		FrameworkId: &mesos.FrameworkID{Value: new(f.ID)}, Info: info,
+		User: new(cmp.Or(info.GetCommand().GetUser(), f.Info.GetUser())),
 	})
 }
 

@@ -200,7 +200,7 @@ func (c *customExecutor) persistSubscription() {
 		return
 	}
 	change := c.e.NewChange()
-	change.Subscribed = proto.Bool(true)
+	change.Subscribed = new(true)
 	c.a.journal.Append(c.a.loop.Callback(func() {
 		c.session = max(c.session, idle)
 		c.deliver()
@@ -293,7 +293,7 @@ const maxStatus = 3 << 20
 func (c *customExecutor) fillStatus(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStatus {
 	if size := proto.Size(s); size > maxStatus {
 		s = &mesos.TaskStatus{TaskId: s.TaskId, State: s.State, Uuid: s.Uuid, Timestamp: s.Timestamp, Reason: s.Reason, Healthy: s.Healthy,
-			Message: proto.String(fmt.Sprintf("The executor's update was %d bytes, over the agent's limit of %d: its data, message and labels were dropped", size, maxStatus))}
+			Message: new(fmt.Sprintf("The executor's update was %d bytes, over the agent's limit of %d: its data, message and labels were dropped", size, maxStatus))}
 	} else {
 		s = statuslimit.Shorten(proto.CloneOf(s))
 	}

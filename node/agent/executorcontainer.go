@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/limitation"
 	"muster/node/agent/verdict"
@@ -208,6 +206,6 @@ func (a *Agent) reportExit(e *workload.Executor) {
 
 func (a *Agent) sendExited(e *workload.Executor) bool {
 	return a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_ExecutorExited{ExecutorExited: &protocol.ExecutorExited{
-		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: e.Info().GetExecutorId(), Status: proto.Int32(e.Status),
+		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: e.Info().GetExecutorId(), Status: new(e.Status),
 	}}})
 }

@@ -14,11 +14,11 @@ import (
 
 // FuzzReceive checks that no message from the leader crashes the agent.
 func FuzzReceive(f *testing.F) {
-	id := &mesos.AgentID{Value: proto.String("S0")}
+	id := &mesos.AgentID{Value: new("S0")}
 	fid, tid := frameworkInfo().GetId(), command("t").GetTaskId()
 	for _, m := range []*protocol.MasterToAgent{
 		{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{AgentId: id, HeartbeatIntervalSeconds: proto.Float64(9)}}},
-		{Message: &protocol.MasterToAgent_Refused{Refused: &protocol.Refused{Gone: proto.Bool(true)}}},
+		{Message: &protocol.MasterToAgent_Refused{Refused: &protocol.Refused{Gone: new(true)}}},
 		{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{command("t"), {}}}}},
 		{Message: &protocol.MasterToAgent_KillTask{KillTask: &protocol.KillTask{FrameworkId: fid, TaskId: tid, KillPolicy: policy(-1)}}},
 		{Message: &protocol.MasterToAgent_Acknowledge{Acknowledge: &protocol.Acknowledge{FrameworkId: fid, TaskId: tid, Uuid: []byte("u")}}},

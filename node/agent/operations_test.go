@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -21,7 +19,7 @@ func reserved(t *testing.T, text string) []*mesos.Resource {
 	t.Helper()
 	set, err := resource.Parse(text)
 	if err == nil {
-		set, err = set.Reserve(&mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("db/x")})
+		set, err = set.Reserve(&mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("db/x")})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +31,7 @@ func volumeResource(t *testing.T, id string) *mesos.Resource {
 	r := reserved(t, "disk:10")[0]
 	r.Disk = &mesos.Resource_DiskInfo{
 		Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id},
-		Volume:      &mesos.Volume{ContainerPath: proto.String("data"), Mode: mesos.Volume_RW.Enum()},
+		Volume:      &mesos.Volume{ContainerPath: new("data"), Mode: mesos.Volume_RW.Enum()},
 	}
 	return r
 }

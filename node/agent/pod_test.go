@@ -326,11 +326,11 @@ func TestShutdownOfAPod(t *testing.T) {
 			r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} }).ready()
 			defer r.end()
 			r.group(frameworkInfo(), defaultExecutor("e"), command("a"), command("b"))
-			fid := &mesos.FrameworkID{Value: proto.String("f")}
+			fid := &mesos.FrameworkID{Value: new("f")}
 			switch how {
 			case "executor":
 				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
-					FrameworkId: fid, ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}}}})
+					FrameworkId: fid, ExecutorId: &mesos.ExecutorID{Value: new("e")}}}})
 			case "framework":
 				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{FrameworkId: fid}}})
 			case "drain":

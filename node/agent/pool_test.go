@@ -7,8 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/supervise"
@@ -45,7 +43,7 @@ func (s blockingDriver) Destroy(ctx context.Context, id isolate.ID) error {
 func pulling(id string) *mesos.TaskInfo {
 	t := command(id)
 	t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(),
-		Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("far/away")}}
+		Docker: &mesos.ContainerInfo_DockerInfo{Image: new("far/away")}}
 	return t
 }
 
@@ -83,8 +81,8 @@ func TestDownloadsDoNotDelayOtherFrameworks(t *testing.T) {
 			r.launch(frameworkInfo(), pulling(fmt.Sprint("p", i)))
 		}
 		other, small := frameworkInfo(), command("t")
-		other.Id = &mesos.FrameworkID{Value: proto.String("g")}
-		small.Command.Uris = []*mesos.CommandInfo_URI{{Value: proto.String("http://near/small")}}
+		other.Id = &mesos.FrameworkID{Value: new("g")}
+		small.Command.Uris = []*mesos.CommandInfo_URI{{Value: new("http://near/small")}}
 		r.launch(other, small)
 		r.wantStates("t", starting, runs)
 	})
@@ -115,7 +113,7 @@ func TestBurstDoesNotDelayOtherFrameworks(t *testing.T) {
 			burst[i] = command(fmt.Sprint("b", i))
 		}
 		quiet := frameworkInfo()
-		quiet.Id = &mesos.FrameworkID{Value: proto.String("quiet")}
+		quiet.Id = &mesos.FrameworkID{Value: new("quiet")}
 		r.launch(frameworkInfo(), burst...)
 		r.launch(quiet, command("q"))
 		time.Sleep(2 * time.Second) // one second until a slot is free, and one for the start
@@ -225,7 +223,7 @@ func TestHangingStartsDoNotBlockOtherTasks(t *testing.T) {
 			if i%2 > 0 {
 				launch = r.agent.LaunchSession
 			}
-			call := &agentv1.Call_LaunchContainer{ContainerId: r.nestedID("t", fmt.Sprint(i)), Command: &mesos.CommandInfo{Value: proto.String("true")}}
+			call := &agentv1.Call_LaunchContainer{ContainerId: r.nestedID("t", fmt.Sprint(i)), Command: &mesos.CommandInfo{Value: new("true")}}
 			go func() { _, _ = launch(context.Background(), call) }()
 		}
 		r.settle()

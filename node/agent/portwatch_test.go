@@ -7,8 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/limitation"
@@ -33,7 +31,7 @@ func (r *rig) setListeners(rules limitation.PortRules, by map[string][]uint16) {
 }
 
 func withPorts(t *mesos.TaskInfo, begin, end uint64) *mesos.TaskInfo {
-	t.Resources = append(t.Resources, &mesos.Resource{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(),
+	t.Resources = append(t.Resources, &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(),
 		Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: &begin, End: &end}}}})
 	return t
 }
@@ -89,7 +87,7 @@ func TestTaskInOwnNetworkMayUseAnyPort(t *testing.T) {
 		r.ready()
 		defer r.end()
 		task := command("t")
-		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: proto.String("muster")}}}
+		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new("muster")}}}
 		r.launch(frameworkInfo(), task)
 		time.Sleep(time.Minute)
 		r.settle()
@@ -101,12 +99,12 @@ func TestStatusesIncludeContainerNetworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(isolate.Spec) isolatetest.Behavior {
 			return isolatetest.Behavior{Networks: []*mesos.NetworkInfo{{
-				Name: proto.String("muster"), IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: proto.String("172.30.0.9")}},
+				Name: new("muster"), IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: new("172.30.0.9")}},
 			}}}
 		})
 		r.ready()
 		task := command("t")
-		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: proto.String("muster")}}}
+		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new("muster")}}}
 		r.launch(frameworkInfo(), task)
 		addresses := func() (out []string) {
 			for _, u := range r.agent.State().Tasks[0].Task.GetStatuses() {

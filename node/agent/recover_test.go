@@ -10,8 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/offers/mesos"
@@ -313,7 +311,7 @@ func crashAndRecover(t *testing.T, at int) (complete bool) {
 func (r *rig) reconcileAll(launched map[string]bool) {
 	var asked []*protocol.Reconcile_Task
 	for id := range launched {
-		asked = append(asked, &protocol.Reconcile_Task{FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}})
+		asked = append(asked, &protocol.Reconcile_Task{FrameworkId: &mesos.FrameworkID{Value: new("f")}, TaskId: &mesos.TaskID{Value: &id}})
 	}
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{Tasks: asked}}})
 	r.settle()

@@ -56,7 +56,7 @@ func (a *Agent) register() {
 		Version:            proto.String(mesos.Version),
 		Capabilities:       Capabilities(),
 		Incarnation:        &a.incarnation,
-		HttpAddress:        proto.String(net.JoinHostPort(a.cfg.IP, strconv.Itoa(a.cfg.Port))),
+		HttpAddress:        new(net.JoinHostPort(a.cfg.IP, strconv.Itoa(a.cfg.Port))),
 		Oversubscribed:     a.inventory.Revocable.Proto(),
 		Withheld:           a.withheld(),
 		DiskFull:           &full,
@@ -70,7 +70,7 @@ func (a *Agent) register() {
 	m.AcceptsIdleGuarantees = new(!a.inventory.Contended)
 	m.Oversubscription, m.UnallocatedLimit = a.cfg.Oversubscription.Enum(), a.inventory.UnallocatedLimit.Proto()
 	if a.cfg.TLSOnly != nil && a.cfg.TLSOnly() {
-		m.TlsOnly = proto.Bool(true)
+		m.TlsOnly = new(true)
 	}
 	m.PermittedDevices, m.Devices = a.cfg.Devices.Paths(), a.devices
 	m.Operations, m.Volumes = a.operations.Messages(), a.volumeHistories()
@@ -153,14 +153,14 @@ func trimRegistration(m *protocol.Register) {
 // info returns the AgentInfo that offers are based on.
 func (a *Agent) info() *mesos.AgentInfo {
 	info := &mesos.AgentInfo{
-		Hostname:   proto.String(a.cfg.Hostname),
-		Port:       proto.Int32(int32(a.cfg.Port)),
+		Hostname:   new(a.cfg.Hostname),
+		Port:       new(int32(a.cfg.Port)),
 		Resources:  a.offerable().Proto(),
 		Attributes: a.attributes,
 		Domain:     a.cfg.Domain,
 	}
 	if a.work.AgentID != "" {
-		info.Id = &mesos.AgentID{Value: proto.String(a.work.AgentID)}
+		info.Id = &mesos.AgentID{Value: new(a.work.AgentID)}
 	}
 	return info
 }
@@ -284,7 +284,7 @@ func (a *Agent) handleRefused(m *protocol.Refused) {
 func (a *Agent) MarkGone(why string) {
 	a.loop.Post(func() {
 		if a.work.AgentID != "" && !a.purging {
-			a.handleRefused(&protocol.Refused{Gone: proto.Bool(true), Message: &why})
+			a.handleRefused(&protocol.Refused{Gone: new(true), Message: &why})
 		}
 		for framework := range a.nodeStates {
 			a.deleteNodeState(framework)

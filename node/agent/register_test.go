@@ -98,7 +98,7 @@ func TestHeartbeatsAreSentWhileRegistered(t *testing.T) {
 		}
 		r.agent.Connected(1)
 		registered := &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
-			AgentId: &mesos.AgentID{Value: proto.String("S0")}, HeartbeatIntervalSeconds: proto.Float64(15)}}}
+			AgentId: &mesos.AgentID{Value: new("S0")}, HeartbeatIntervalSeconds: proto.Float64(15)}}}
 		r.send(registered)
 		synctest.Sleep(61 * time.Second)
 		if n := beats(); n != 4 {
@@ -202,12 +202,12 @@ func TestRegistrationSizeIsLimited(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	m := &protocol.Register{}
 	for i := range 40 {
-		task := &mesos.Task{TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprint(i))}, State: runs.Enum(), Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: &long}}}}
+		task := &mesos.Task{TaskId: &mesos.TaskID{Value: new(fmt.Sprint(i))}, State: runs.Enum(), Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: &long}}}}
 		if i == 7 {
-			task.Labels.Labels[0].Key = proto.String("small")
+			task.Labels.Labels[0].Key = new("small")
 		}
 		m.Tasks = append(m.Tasks, task)
-		m.Executors = append(m.Executors, &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String(fmt.Sprint(i))}, Data: []byte(long)})
+		m.Executors = append(m.Executors, &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new(fmt.Sprint(i))}, Data: []byte(long)})
 	}
 	trimRegistration(m)
 	if size := proto.Size(m); size > maxRegister {
@@ -247,7 +247,7 @@ func TestGoneAgentDiscardsPendingOperations(t *testing.T) {
 		r.agent.Disconnected()
 		r.connect()
 		big := needs(command("big"), "cpus:3")
-		big.AgentId.Value = proto.String(r.agent.State().Agent.GetId().GetValue())
+		big.AgentId.Value = new(r.agent.State().Agent.GetId().GetValue())
 		r.launch(frameworkInfo(), big)
 		r.wantStates("big", starting, runs)
 	})

@@ -6,8 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -174,7 +172,7 @@ func TestRevocableResourcesOfRemovedFrameworkAreFree(t *testing.T) {
 		r.wantStates("old", tSTARTING, tRUNNING)
 		r.shutdown("f")
 		next := frameworkInfo()
-		next.Id = &mesos.FrameworkID{Value: proto.String("g")}
+		next.Id = &mesos.FrameworkID{Value: new("g")}
 		r.launch(next, revocableTask("new", "1"))
 		r.wantStates("new", tSTARTING, tRUNNING)
 	})

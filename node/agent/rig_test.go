@@ -10,8 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/agenttest"
@@ -128,7 +126,7 @@ func (r *rig) settle() {
 
 func (r *rig) send(m *protocol.MasterToAgent) {
 	r.t.Helper()
-	m.Term = proto.Uint64(r.leader.Term)
+	m.Term = new(r.leader.Term)
 	if err := r.agent.Receive(m); err != nil && !errors.Is(err, ErrStopped) {
 		r.t.Fatal(err)
 	}
@@ -151,7 +149,7 @@ func (r *rig) launch(f *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) {
 func (r *rig) killTask(id string, policy *mesos.KillPolicy) {
 	r.t.Helper()
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: &protocol.KillTask{
-		FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}, KillPolicy: policy,
+		FrameworkId: &mesos.FrameworkID{Value: new("f")}, TaskId: &mesos.TaskID{Value: &id}, KillPolicy: policy,
 	}}})
 	r.settle()
 }

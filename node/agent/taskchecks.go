@@ -112,7 +112,7 @@ func (a *Agent) reportChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 		s.Labels = &mesos.Labels{Labels: append(failures.Labels, s.GetLabels().GetLabels()...)}
 	}
 	if t.Checks.UnhealthyReason != "" {
-		s.Message = proto.String(t.Checks.UnhealthyReason)
+		s.Message = new(t.Checks.UnhealthyReason)
 	}
 	a.report(t, s)
 }

@@ -30,7 +30,7 @@ func rigWithChecks(t *testing.T, code *atomic.Int32) *rig {
 func withHealthCheck(id string, change func(*mesos.HealthCheck)) *mesos.TaskInfo {
 	info := command(id)
 	info.HealthCheck = &mesos.HealthCheck{
-		Type: mesos.HealthCheck_COMMAND.Enum(), Command: &mesos.CommandInfo{Value: proto.String("test")},
+		Type: mesos.HealthCheck_COMMAND.Enum(), Command: &mesos.CommandInfo{Value: new("test")},
 		DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(1), GracePeriodSeconds: proto.Float64(0),
 	}
 	if change != nil {
@@ -41,7 +41,7 @@ func withHealthCheck(id string, change func(*mesos.HealthCheck)) *mesos.TaskInfo
 
 func withCheck(info *mesos.TaskInfo) *mesos.TaskInfo {
 	info.Check = &mesos.CheckInfo{
-		Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: proto.String("test")}},
+		Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: new("test")}},
 		DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(1), TimeoutSeconds: proto.Float64(2),
 	}
 	return info
@@ -117,12 +117,12 @@ func TestSeveralHealthChecks(t *testing.T) {
 		defer r.end()
 		r.launch(frameworkInfo(), withHealthCheck("t1", func(h *mesos.HealthCheck) {
 			further := withHealthCheck("", nil).HealthCheck
-			further.Command.Value, further.ConsecutiveFailures = proto.String("second"), proto.Uint32(2)
-			h.Further, h.LeaveRunning = []*mesos.HealthCheck{further}, proto.Bool(true)
+			further.Command.Value, further.ConsecutiveFailures = new("second"), proto.Uint32(2)
+			h.Further, h.LeaveRunning = []*mesos.HealthCheck{further}, new(true)
 		}))
 		r.pass(2500 * time.Millisecond)
 		last := r.last("t1")
-		labels := append(failures(3, true), &mesos.Label{Key: proto.String("failures_by_check"), Value: proto.String("0,3")})
+		labels := append(failures(3, true), &mesos.Label{Key: new("failures_by_check"), Value: new("0,3")})
 		if last.GetHealthy() || last.GetState() != mesos.TaskState_TASK_RUNNING || fmt.Sprint(last.GetLabels().GetLabels()) != fmt.Sprint(labels) {
 			t.Errorf("after one of two health checks failed 3 times, the status is %v; want running, unhealthy and "+
 				"labels %v", last, labels)
@@ -137,7 +137,7 @@ func TestSeveralHealthChecks(t *testing.T) {
 
 func failures(n int, fatal bool) []*mesos.Label {
 	return []*mesos.Label{
-		{Key: proto.String("consecutive_failures"), Value: proto.String(fmt.Sprint(n))}, {Key: proto.String("kill_task"), Value: proto.String(fmt.Sprint(fatal))},
+		{Key: new("consecutive_failures"), Value: new(fmt.Sprint(n))}, {Key: new("kill_task"), Value: new(fmt.Sprint(fatal))},
 	}
 }
 
@@ -218,7 +218,7 @@ func TestGracePeriodReportsEachReasonOnce(t *testing.T) {
 		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withHealthCheck("t1", func(h *mesos.HealthCheck) {
-			h.GracePeriodSeconds, h.LeaveRunning = proto.Float64(60), proto.Bool(true)
+			h.GracePeriodSeconds, h.LeaveRunning = proto.Float64(60), new(true)
 		}))
 		r.pass(5 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health")
@@ -412,7 +412,7 @@ func TestSecondCheckIsReportedInALabel(t *testing.T) {
 		defer r.end()
 		info := withCheck(command("t1"))
 		info.Check.Second = proto.CloneOf(info.Check)
-		info.Check.Second.Command.Command.Value = proto.String("second")
+		info.Check.Second.Command.Command.Value = new("second")
 		r.launch(frameworkInfo(), info)
 		r.pass(2 * time.Second)
 		s := r.last("t1")
@@ -427,8 +427,8 @@ func TestAgentRunsChecksForACustomExecutorOnRequest(t *testing.T) {
 		var code atomic.Int32
 		r := rigWithChecks(t, &code).ready()
 		defer r.end()
-		e, info := executorInfo("e"), withHealthCheck("t1", func(h *mesos.HealthCheck) { h.LeaveRunning = proto.Bool(true) })
-		info.AgentRunsChecks = proto.Bool(true)
+		e, info := executorInfo("e"), withHealthCheck("t1", func(h *mesos.HealthCheck) { h.LeaveRunning = new(true) })
+		info.AgentRunsChecks = new(true)
 		r.runOn(frameworkInfo(), true, of(e, info))
 		p := r.executor("e").subscribe(nil)
 		if given := waitingEvents(p.events)[1].GetLaunch().GetTask(); given == nil || given.HealthCheck != nil {

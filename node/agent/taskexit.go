@@ -4,8 +4,6 @@ import (
 	"slices"
 	"syscall"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/spec"
 	"muster/node/agent/state"
@@ -37,7 +35,7 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	// Report the status. Once it is on disk, updatePersisted has the Runner destroy the container.
 	s := a.work.Status(t, v.State, v.Source)
 	s.Reason = v.Reason
-	s.Message = proto.String(v.Message)
+	s.Message = new(v.Message)
 	s.Healthy = v.Healthy
 	if len(v.Labels) > 0 {
 		s.Labels = &mesos.Labels{Labels: slices.Concat(s.GetLabels().GetLabels(), v.Labels)}

@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/lib/crash"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/verdict"
@@ -81,8 +79,8 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 	}
 	record := &checkpoint.Record{Record: &checkpoint.Record_Kill{Kill: &checkpoint.Kill{
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
-		TimeNanoseconds: proto.Int64(k.At.UnixNano()), GraceNanoseconds: proto.Int64(int64(k.Grace)),
-		CompletionTime: proto.Bool(k.TimedOut), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
+		TimeNanoseconds: new(k.At.UnixNano()), GraceNanoseconds: new(int64(k.Grace)),
+		CompletionTime: new(k.TimedOut), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
 		Offline: &k.Offline,
 	}}}
 

@@ -17,7 +17,7 @@ import (
 func ignoreTerm(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} }
 
 func policy(grace time.Duration) *mesos.KillPolicy {
-	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(grace))}}
+	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(grace))}}
 }
 
 func TestKillReportsKillingAndKilled(t *testing.T) {
@@ -292,7 +292,7 @@ func TestReconcileNamesUnknownTasks(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		before := len(r.leader.Updates("t1"))
 		asked := func(id string) *protocol.Reconcile_Task {
-			return &protocol.Reconcile_Task{FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}}
+			return &protocol.Reconcile_Task{FrameworkId: &mesos.FrameworkID{Value: new("f")}, TaskId: &mesos.TaskID{Value: &id}}
 		}
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{
 			Tasks: []*protocol.Reconcile_Task{asked("t1"), asked("t2")}}}})
@@ -312,7 +312,7 @@ func TestFrameworkShutdownKillsTasks(t *testing.T) {
 		r := newRig(t, ignoreTerm).ready()
 		defer r.end()
 		other := frameworkInfo()
-		other.Id = &mesos.FrameworkID{Value: proto.String("g")}
+		other.Id = &mesos.FrameworkID{Value: new("g")}
 		r.launch(frameworkInfo(), needs(command("a"), "cpus:3"))
 		r.leader.AutoAck = false
 		r.shutdown("f")
@@ -347,7 +347,7 @@ func TestExecutorShutdownKillsCommandTask(t *testing.T) {
 		defer r.end()
 		r.launch(frameworkInfo(), command("a"), command("b"))
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
-			FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, ExecutorId: &mesos.ExecutorID{Value: proto.String("a")}}}})
+			FrameworkId: &mesos.FrameworkID{Value: new("f")}, ExecutorId: &mesos.ExecutorID{Value: new("a")}}}})
 		r.settle()
 		r.wantStates("a", starting, runs, wasKilled)
 		r.wantStates("b", starting, runs)

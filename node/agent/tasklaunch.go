@@ -6,8 +6,6 @@ import (
 	"time"
 	"uuid"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/lib/crash"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/inventory"
@@ -121,13 +119,13 @@ func (a *Agent) newTask(f *workload.Framework, info *mesos.TaskInfo, executor *m
 	}
 	key := checkpoint.Key{Framework: f.ID, Task: info.GetTaskId().GetValue()}
 	t := &workload.Task{Key: key, Framework: f, Executor: a.executorOf(f, info, executor), Claim: &inventory.Claim{}}
-	t.Launch = &checkpoint.Launch{FrameworkId: &mesos.FrameworkID{Value: proto.String(f.ID)}, Task: info}
+	t.Launch = &checkpoint.Launch{FrameworkId: &mesos.FrameworkID{Value: new(f.ID)}, Task: info}
 	switch {
 	case t.Executor.IsCommandTask():
-		t.Launch.User = proto.String(cmp.Or(info.GetCommand().GetUser(), f.Info.GetUser()))
+		t.Launch.User = new(cmp.Or(info.GetCommand().GetUser(), f.Info.GetUser()))
 	case t.Executor.AgentManaged():
 		t.Launch.ExecutorId = executor.GetExecutorId()
-		t.Launch.User = proto.String(cmp.Or(info.GetCommand().GetUser(), t.Executor.Launch.GetUser()))
+		t.Launch.User = new(cmp.Or(info.GetCommand().GetUser(), t.Executor.Launch.GetUser()))
 	default:
 		t.Launch.ExecutorId, t.Launch.User = executor.GetExecutorId(), t.Executor.Launch.User
 	}
@@ -228,24 +226,24 @@ func (a *Agent) startOrWait(t *workload.Task) {
 
 // placeExecutor assigns a new executor its container ID, sandbox and token, and adds it to the agent.
 func (a *Agent) placeExecutor(e *workload.Executor, now time.Time) {
-	e.Launch.ContainerId = proto.String(uuid.New().String())
-	e.Launch.Directory = proto.String(a.sandboxDir(e, e.Launch.GetContainerId()))
-	e.Launch.TimeNanoseconds = proto.Int64(now.UnixNano())
-	e.Launch.Token = proto.String(a.newToken(e))
+	e.Launch.ContainerId = new(uuid.New().String())
+	e.Launch.Directory = new(a.sandboxDir(e, e.Launch.GetContainerId()))
+	e.Launch.TimeNanoseconds = new(now.UnixNano())
+	e.Launch.Token = new(a.newToken(e))
 	a.addExecutor(e)
 	a.published.PutExecutor(e.Key(), e.View())
 }
 
 // placeTask assigns a task its container ID and sandbox. A command task gets a top-level container.
 func (a *Agent) placeTask(t *workload.Task, now time.Time) {
-	t.Launch.TimeNanoseconds = proto.Int64(now.UnixNano())
+	t.Launch.TimeNanoseconds = new(now.UnixNano())
 	e, id := t.Executor, uuid.New().String()
 	switch {
 	case e.IsCommandTask():
-		t.Launch.ContainerId, t.Launch.Directory = &id, proto.String(a.sandboxDir(e, id))
+		t.Launch.ContainerId, t.Launch.Directory = &id, new(a.sandboxDir(e, id))
 	case e.AgentManaged(): // a pod's task is nested in the executor's container
-		t.Launch.ContainerId = proto.String(e.Launch.GetContainerId() + "." + id)
-		t.Launch.Directory = proto.String(sandbox.NestedPath(e.Launch.GetDirectory(), id))
+		t.Launch.ContainerId = new(e.Launch.GetContainerId() + "." + id)
+		t.Launch.Directory = new(sandbox.NestedPath(e.Launch.GetDirectory(), id))
 	default:
 		t.Launch.ContainerId, t.Launch.Directory = e.Launch.ContainerId, e.Launch.Directory
 	}

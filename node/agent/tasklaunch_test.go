@@ -78,9 +78,9 @@ func TestSandboxAndEnvironment(t *testing.T) {
 		task := command("t1")
 		task.Limits = map[string]*mesos.Value_Scalar{"mem": {Value: proto.Float64(64)}}
 		task.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{
-			{Name: proto.String("PATH"), Value: proto.String("/mine")}, {Name: proto.String("X"), Value: proto.String("y")},
+			{Name: new("PATH"), Value: new("/mine")}, {Name: new("X"), Value: new("y")},
 		}}
-		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("i")}}
+		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: new("i")}}
 		r.launch(frameworkInfo(), task)
 		id := r.container("t1")
 		spec, _ := r.driver.Spec(id)
@@ -178,7 +178,7 @@ func TestUnknownUserFailsTheTask(t *testing.T) {
 		r.ready()
 		defer r.end()
 		mine := command("t2")
-		mine.Command.User = proto.String("me")
+		mine.Command.User = new("me")
 		r.launch(frameworkInfo(), command("t1"), mine)
 		r.wantStates("t1", starting, failed)
 		if m := r.last("t1").GetMessage(); !strings.Contains(m, "No such user 'nobody'") {
@@ -192,8 +192,8 @@ func TestUnknownUserFailsTheTask(t *testing.T) {
 }
 
 func TestInvalidTasksAreRejected(t *testing.T) {
-	group := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("../e")}, Type: mesos.ExecutorInfo_DEFAULT.Enum()}
-	bare := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}}
+	group := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("../e")}, Type: mesos.ExecutorInfo_DEFAULT.Enum()}
+	bare := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("e")}}
 	aware := mesos.FrameworkInfo_Capability_PARTITION_AWARE
 	for _, c := range []struct {
 		name      string
@@ -205,20 +205,20 @@ func TestInvalidTasksAreRejected(t *testing.T) {
 	}{
 		{"too much", frameworkInfo(), func(i *mesos.TaskInfo) { needs(i, "cpus:5") }, nil, lost, "already use"},
 		{"too much, partition aware", frameworkInfo(aware), func(i *mesos.TaskInfo) { needs(i, "ports:[1-2]") }, nil, drop, "already use"},
-		{"another agent", frameworkInfo(), func(i *mesos.TaskInfo) { i.AgentId = &mesos.AgentID{Value: proto.String("S9")} }, nil, lost, "S9"},
+		{"another agent", frameworkInfo(), func(i *mesos.TaskInfo) { i.AgentId = &mesos.AgentID{Value: new("S9")} }, nil, lost, "S9"},
 		{"group", frameworkInfo(), func(*mesos.TaskInfo) {}, group, erroneous, "is not a valid directory name"},
 		{"executor", frameworkInfo(), func(i *mesos.TaskInfo) { i.Executor, i.Command = bare, nil }, nil, erroneous, "no command"},
 		{"nothing to run", frameworkInfo(), func(i *mesos.TaskInfo) { i.Command = nil }, nil, erroneous, "neither"},
 		{"health check", frameworkInfo(), func(i *mesos.TaskInfo) {
-			i.HealthCheck = &mesos.HealthCheck{Command: &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("A=")}}}}}
+			i.HealthCheck = &mesos.HealthCheck{Command: &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("A=")}}}}}
 		}, nil, erroneous, `health check: "A=" is not a valid`},
 		{"check", frameworkInfo(), func(i *mesos.TaskInfo) {
 			i.Check = &mesos.CheckInfo{Command: &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{
-				{Name: proto.String("S"), Type: mesos.Environment_Variable_SECRET.Enum()}}}}}}
+				{Name: new("S"), Type: mesos.Environment_Variable_SECRET.Enum()}}}}}}
 		}, nil, erroneous, "check: environment variable S has no secret"},
-		{"path as ID", frameworkInfo(), func(i *mesos.TaskInfo) { i.TaskId = &mesos.TaskID{Value: proto.String("../t1")} }, nil, erroneous, "directory"},
+		{"path as ID", frameworkInfo(), func(i *mesos.TaskInfo) { i.TaskId = &mesos.TaskID{Value: new("../t1")} }, nil, erroneous, "directory"},
 		{"secret", frameworkInfo(), func(i *mesos.TaskInfo) {
-			i.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("S"), Type: mesos.Environment_Variable_SECRET.Enum()}}}
+			i.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("S"), Type: mesos.Environment_Variable_SECRET.Enum()}}}
 		}, nil, erroneous, "secret"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -296,7 +296,7 @@ func TestExecutorIDIsReusableAfterLastAcknowledgement(t *testing.T) {
 		next := command("t2")
 		next.Executor = defaultExecutor("e")
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
-			Framework: f, Tasks: []*mesos.TaskInfo{next}, Executor: next.Executor, LaunchExecutor: proto.Bool(true),
+			Framework: f, Tasks: []*mesos.TaskInfo{next}, Executor: next.Executor, LaunchExecutor: new(true),
 		}}})
 		r.leader.PauseAcks(false)
 		r.settle()

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 )
@@ -48,9 +46,9 @@ func TestReplacedVolumeIsNotGivenToTasks(t *testing.T) {
 			e.Resources = append(e.Resources, v)
 			task := command(id)
 			task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
-				Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("db"), Source: &mesos.Volume_Source{
+				Mode: mesos.Volume_RW.Enum(), ContainerPath: new("db"), Source: &mesos.Volume_Source{
 					Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
-						Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: proto.String("data"),
+						Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: new("data"),
 					},
 				},
 			}}}

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/api/agentapi"
@@ -35,7 +33,7 @@ func agentTask(id string, at mesos.TaskState, running bool, pid int) *state.Task
 	return &state.Task{
 		Task: taskFact("F1", id, at, 1), Framework: frameworkFact("F1").GetFrameworkInfo(), ExecutorID: id,
 		ContainerID: "c-" + id, Directory: "/var/lib/x/" + id, PID: pid, Running: running,
-		Info: &mesos.TaskInfo{Command: &mesos.CommandInfo{Value: proto.String("while :; do :; done")}},
+		Info: &mesos.TaskInfo{Command: &mesos.CommandInfo{Value: new("while :; do :; done")}},
 	}
 }
 
@@ -43,7 +41,7 @@ func agentHandler() http.Handler {
 	done := agentTask("gone", mesos.TaskState_TASK_FINISHED, false, 9)
 	done.Framework = frameworkFact("F0").GetFrameworkInfo()
 	s := &state.Agent{
-		Agent: agentFact("S1").GetAgentInfo(), Started: time.Unix(50, 0), Link: state.Link{Registered: true},
+		Agent: agentFact("S1").GetAgentInfo(), Started: time.Unix(50, 0), Registered: true,
 		Frameworks: []*mesos.FrameworkInfo{done.Framework, frameworkFact("F1").GetFrameworkInfo()},
 		Tasks: []*state.Task{
 			agentTask("run", mesos.TaskState_TASK_RUNNING, true, 7), agentTask("new", mesos.TaskState_TASK_RUNNING, true, 8),
@@ -51,14 +49,14 @@ func agentHandler() http.Handler {
 		},
 		Completed: []*state.Task{done},
 		Executors: []*state.Executor{{Framework: frameworkFact("F1").GetFrameworkInfo(), Info: &mesos.ExecutorInfo{
-			Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("pod")}}},
+			Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("pod")}}},
 		}}},
 	}
 	s.Agent.Resources = agentFact("S1").GetTotalResources()
 	u := telemetry.Usage{}
 	u.At, u.CPU, u.CPUSys, u.Throttled = time.Unix(60, 5e8), 3*time.Second, time.Second, time.Second/2
 	u.MemTotal, u.MemRSS, u.MemLimit, u.Processes, u.RxBytes = 100, 60, 200, 2, 11
-	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("1.0")}, Flags: map[string]string{"agent_api": "10.0.0.2:5051"}}
+	cfg := api.Config{Version: &mesos.VersionInfo{Version: new("1.0")}, Flags: map[string]string{"agent_api": "10.0.0.2:5051"}}
 	return agentapi.New(cfg, fixedAgent{s: s}, fixedMeter{"c-run": u}, files.New(nil, "", nil), metrics.New(), nil)
 }
 

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/api/agentapi"
@@ -51,7 +49,7 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 		"get_endpoints": [{"principals": {"values": ["ops"]}, "paths": {"type": "ANY"}}]}`)
 	w := newWorldWith(t, api.Config{Auth: named{}, ACLs: rules}, nil).populate()
 	other, asRoot := frameworkFact("F2"), taskFact("F1", "t-root", mesos.TaskState_TASK_RUNNING, 1)
-	other.FrameworkInfo.User, asRoot.User = proto.String("v"), proto.String("root")
+	other.FrameworkInfo.User, asRoot.User = new("v"), new("root")
 	w.views.Apply(view.FrameworkEvent(other), view.TaskEvent(taskFact("F2", "t-other", mesos.TaskState_TASK_RUNNING, 1), nil, false), view.TaskEvent(asRoot, nil, false))
 	for _, line := range []string{
 		"GET /state", "GET /frameworks", "GET /tasks", `POST /api/v1 {"type":"GET_STATE"}`, `POST /api/v1 {"type":"GET_TASKS"}`,

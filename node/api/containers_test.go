@@ -55,7 +55,7 @@ func (c *namedContainers) ContainerID(_ context.Context, id *mesos.ContainerID) 
 }
 
 func (c *namedContainers) WaitContainer(_ context.Context, id *mesos.ContainerID) (*agentv1.Response_WaitContainer, error) {
-	return &agentv1.Response_WaitContainer{ExitStatus: proto.Int32(256), Message: proto.String("ended")}, c.record("wait", id)
+	return &agentv1.Response_WaitContainer{ExitStatus: proto.Int32(256), Message: new("ended")}, c.record("wait", id)
 }
 
 func (c *namedContainers) KillContainer(_ context.Context, id *mesos.ContainerID, signal int) error {
@@ -132,7 +132,7 @@ func TestCallsAboutContainers(t *testing.T) {
 }
 
 func TestNestedContainersAreListedOnRequest(t *testing.T) {
-	root := &mesos.ContainerID{Value: proto.String("alone")}
+	root := &mesos.ContainerID{Value: new("alone")}
 	s := &state.Agent{Containers: []*state.Container{
 		{ID: root, DriverID: "alone", PID: 5},
 		{ID: root.Nested("child"), DriverID: "alone.child", PID: 6},
@@ -166,7 +166,7 @@ func TestNestedContainersAreListedOnRequest(t *testing.T) {
 func TestPodTaskContainersAreNestedInExecutor(t *testing.T) {
 	in := agentTask("a", mesos.TaskState_TASK_RUNNING, true, 7)
 	in.ContainerID, in.Task.Statuses = "pod.one", nil
-	pod := &state.Executor{Info: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}}, ContainerID: "pod", Running: true}
+	pod := &state.Executor{Info: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("e")}}, ContainerID: "pod", Running: true}
 	h := agentapi.New(api.Config{}, fixedAgent{s: &state.Agent{Tasks: []*state.Task{in}, Executors: []*state.Executor{pod}}}, fixedMeter{"pod.one": {}}, files.New(nil, "", nil), metrics.New(), nil)
 	for nested, n := range map[string]int{"false": 1, "true": 2} {
 		var legacy []any

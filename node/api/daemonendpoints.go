@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api/encode"
 	"muster/node/config/setting"
 	"muster/node/feature"
@@ -89,7 +87,7 @@ func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra []feature.
 func FlagList(flags map[string]string) []*mesos.Flag {
 	var list []*mesos.Flag
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
-		list = append(list, &mesos.Flag{Name: proto.String(name), Value: proto.String(flags[name])})
+		list = append(list, &mesos.Flag{Name: new(name), Value: new(flags[name])})
 	}
 	return list
 }
@@ -98,7 +96,7 @@ func FlagList(flags map[string]string) []*mesos.Flag {
 func MetricList(values map[string]float64) []*mesos.Metric {
 	var list []*mesos.Metric
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		list = append(list, &mesos.Metric{Name: proto.String(name), Value: proto.Float64(values[name])})
+		list = append(list, &mesos.Metric{Name: new(name), Value: new(values[name])})
 	}
 	return list
 }

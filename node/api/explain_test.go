@@ -21,14 +21,14 @@ func (w *world) enableExplain() *world {
 		switch e.GetFramework() {
 		case "F1":
 			r.Explanation = &protocol.Explanation{Agents: proto.Uint32(1), Roles: []*protocol.Explanation_Role{{
-				Role: e.Role, Verdict: proto.String("about " + e.GetAgent() + " to " + e.GetPrincipal()),
+				Role: e.Role, Verdict: new("about " + e.GetAgent() + " to " + e.GetPrincipal()),
 			}}}
 		case "":
-			r.Explanation = &protocol.Explanation{Frameworks: []*protocol.Explanation_Framework{{Id: proto.String("F1"), SuppressedRoles: []string{"dev"}}}}
+			r.Explanation = &protocol.Explanation{Frameworks: []*protocol.Explanation_Framework{{Id: new("F1"), SuppressedRoles: []string{"dev"}}}}
 		case "busy":
-			r.Code, r.Message, r.RetryAfter = proto.Uint32(429), proto.String("try again"), proto.Uint32(1)
+			r.Code, r.Message, r.RetryAfter = proto.Uint32(429), new("try again"), proto.Uint32(1)
 		default:
-			r.Code, r.Message = proto.Uint32(404), proto.String("framework: none")
+			r.Code, r.Message = proto.Uint32(404), new("framework: none")
 		}
 		w.reply(r)
 	}

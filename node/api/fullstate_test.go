@@ -20,20 +20,20 @@ import (
 // several slices.
 func large() (all []*protocol.ViewEvent) {
 	add := func(e *protocol.ViewEvent) { all = append(all, e) }
-	add(view.MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: proto.String("M")}}))
+	add(view.MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: new("M")}}))
 	for i := range 150 {
 		id := fmt.Sprint("F", i%5)
 		add(view.FrameworkEvent(frameworkFact(id)))
 		add(view.AgentEvent(agentFact(fmt.Sprint("S", i))))
-		add(view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String(fmt.Sprint("R", i))}, Hostname: proto.String("h")}))
+		add(view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: new(fmt.Sprint("R", i))}, Hostname: new("h")}))
 		for j := range 3 {
 			add(view.TaskEvent(taskFact(id, fmt.Sprintf("t%d-%d", i, j), mesos.TaskState_TASK_RUNNING, 1), nil, j == 1))
 		}
 		add(view.TaskRemovedEvent(id, fmt.Sprintf("t%d-2", i), true))
 		add(view.OfferEvent(offerFact(fmt.Sprint("O", i), id)))
-		add(view.InverseOfferEvent(&mesos.InverseOffer{Id: &mesos.OfferID{Value: proto.String(fmt.Sprint("I", i))}, FrameworkId: frameworkID(id), Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(1)}}}))
-		add(view.ExecutorEvent(&master.Response_GetExecutors_Executor{AgentId: &mesos.AgentID{Value: proto.String("S1")},
-			ExecutorInfo: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String(fmt.Sprint("e", i))}, FrameworkId: frameworkID(id)}}))
+		add(view.InverseOfferEvent(&mesos.InverseOffer{Id: &mesos.OfferID{Value: new(fmt.Sprint("I", i))}, FrameworkId: frameworkID(id), Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(1)}}}))
+		add(view.ExecutorEvent(&master.Response_GetExecutors_Executor{AgentId: &mesos.AgentID{Value: new("S1")},
+			ExecutorInfo: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new(fmt.Sprint("e", i))}, FrameworkId: frameworkID(id)}}))
 	}
 	add(view.FrameworkEvent(frameworkFact("gone")))
 	add(view.FrameworkRemovedEvent("gone"))
@@ -41,8 +41,8 @@ func large() (all []*protocol.ViewEvent) {
 }
 
 func offerFact(id, framework string) *mesos.Offer {
-	return &mesos.Offer{Id: &mesos.OfferID{Value: proto.String(id)}, FrameworkId: frameworkID(framework),
-		AgentId: &mesos.AgentID{Value: proto.String("S1")}, Hostname: proto.String("h")}
+	return &mesos.Offer{Id: &mesos.OfferID{Value: new(id)}, FrameworkId: frameworkID(framework),
+		AgentId: &mesos.AgentID{Value: new("S1")}, Hostname: new("h")}
 }
 
 // fullState returns the state of a view as a single message.
@@ -77,7 +77,7 @@ func fullState(v *view.View) *master.Response {
 // changes returns a few events of each kind, which leave most of a large view unchanged.
 func changes() []*protocol.ViewEvent {
 	f := frameworkFact("F3")
-	f.Active = proto.Bool(false)
+	f.Active = new(false)
 	return []*protocol.ViewEvent{
 		view.AgentEvent(agentFact("S7x")), view.AgentRemovedEvent("S9", nil),
 		view.TaskEvent(taskFact("F1", "t1-0", mesos.TaskState_TASK_KILLING, 2), nil, false), view.TaskRemovedEvent("F2", "t2-0", true),

@@ -16,7 +16,7 @@ func TestAnOperatorKillsATask(t *testing.T) {
 		case k.GetTaskId().GetValue() == "t1" && k.GetKillPolicy().GetGracePeriod().GetNanoseconds() == 5:
 			r.Code = proto.Uint32(202)
 		default:
-			r.Code, r.Message = proto.Uint32(404), proto.String("no such task")
+			r.Code, r.Message = proto.Uint32(404), new("no such task")
 		}
 		w.reply(r)
 	}

@@ -3,8 +3,6 @@ package api_test
 import (
 	"sync"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -41,7 +39,7 @@ func frameworkID(id string) *mesos.FrameworkID { return &mesos.FrameworkID{Value
 
 func subscribeCall() *scheduler.Call {
 	return &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
-		User: proto.String("u"), Name: proto.String("n"), Roles: []string{"a"},
+		User: new("u"), Name: new("n"), Roles: []string{"a"},
 		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
 	}}}
 }

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/config/setting"
 	"muster/node/feature"
 	"muster/offers/acl"
@@ -88,7 +86,7 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 		return Errorf(http.StatusBadRequest, "Invalid duration '%s': expecting a duration such as 10secs or 15mins.", lasts)
 	}
 	return c.SetLogLevel(w, r, &master.Call_SetLoggingLevel{
-		Level: proto.Uint32(uint32(n)), Duration: &mesos.DurationInfo{Nanoseconds: proto.Int64(d.Nanoseconds())},
+		Level: new(uint32(n)), Duration: &mesos.DurationInfo{Nanoseconds: new(d.Nanoseconds())},
 	})
 }
 

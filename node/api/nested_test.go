@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/api/agentapi"
@@ -45,7 +43,7 @@ func TestExecutorsManageOnlyNestedContainers(t *testing.T) {
 		{"KILL_CONTAINER", below, "lock", 401, ""},
 	} {
 		asked := &namedContainers{}
-		executor := &state.Executor{ContainerID: "root", Info: &mesos.ExecutorInfo{}, Framework: &mesos.FrameworkInfo{User: proto.String("nobody")}}
+		executor := &state.Executor{ContainerID: "root", Info: &mesos.ExecutorInfo{}, Framework: &mesos.FrameworkInfo{User: new("nobody")}}
 		h := agentapi.New(api.Config{Auth: refuseAll{}, Attacher: &wrote{}}, fixedAgent{s: &state.Agent{Executors: []*state.Executor{executor}}, Containers: asked, Executors: &calledExecutors{}},
 			fixedMeter{}, files.New(nil, "", nil), metrics.New(), nil)
 		r := request("POST /slave(1)/api/v1", fmt.Sprintf(`{"type":"%s","%s":{%s}}`, c.call, strings.ToLower(c.call), c.payload), jsonType)

@@ -183,9 +183,9 @@ func TestOperatorStreamReportsChanges(t *testing.T) {
 		if s.rec.Header().Get("Content-Length") != "" || s.rec.Header().Get("Content-Type") != api.MediaJSON {
 			t.Fatal(s.rec.Header())
 		}
-		status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: proto.String("t1")}, State: mesos.TaskState_TASK_FINISHED.Enum()}
+		status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t1")}, State: mesos.TaskState_TASK_FINISHED.Enum()}
 		gone := frameworkFact("F1")
-		gone.Connected = proto.Bool(false)
+		gone.Connected = new(false)
 		for _, c := range []struct {
 			e    *protocol.ViewEvent
 			want string
@@ -225,7 +225,7 @@ func TestOperatorStreamSurvivesFailover(t *testing.T) {
 		}
 		// The new leader knows the agent only from the replicated state, and one framework is gone.
 		w.views.Apply(
-			view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String("S1")}}),
+			view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S1")}}),
 			view.FrameworkEvent(frameworkFact("F1")),
 			&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
 		if got := s.next(); got != "FRAMEWORK_REMOVED" {

@@ -48,7 +48,7 @@ type world struct {
 func newWorld(t *testing.T) *world { return newWorldWith(t, api.Config{}, nil) }
 
 func newWorldWith(t *testing.T, cfg api.Config, s files.Sandboxes) *world {
-	cfg.Version = &mesos.VersionInfo{Version: proto.String("1.0"), BuildDate: proto.String("2026-12-24 16:00:00"), BuildTime: proto.Float64(1798128000), GitSha: proto.String("c6b2f59")}
+	cfg.Version = &mesos.VersionInfo{Version: new("1.0"), BuildDate: new("2026-12-24 16:00:00"), BuildTime: proto.Float64(1798128000), GitSha: new("c6b2f59")}
 	cfg.Started = 100
 	cfg.Flags = map[string]string{"api": "127.0.0.1:5050", "agent_api": "127.0.0.1:5051", "log_file": "/var/log/muster/muster.log"}
 	w := &world{t: t, up: &uplink{}, views: views{link.NewReplica()}}
@@ -78,7 +78,7 @@ func (w *world) lead() *world {
 		case *protocol.GatewayToMaster_Subscribe:
 			event := &scheduler.Event{Type: scheduler.Event_SUBSCRIBED.Enum(), Subscribed: &scheduler.Event_Subscribed{FrameworkId: frameworkID("F")}}
 			if m.Subscribe.GetCall().GetSubscribe().GetFrameworkInfo().GetName() == "bad" {
-				event = &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String("Framework has been removed")}}
+				event = &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: new("Framework has been removed")}}
 			}
 			w.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{Event: &protocol.Event{SessionId: m.Subscribe.SessionId, Event: event}}})
 			if event.Error != nil {
@@ -194,11 +194,11 @@ func at(t *testing.T, v any, path ...any) any {
 
 func scalarOf(name string, v float64) *mesos.Resource {
 	return &mesos.Resource{Name: &name, Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &v},
-		AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("dev")}}
+		AllocationInfo: &mesos.Resource_AllocationInfo{Role: new("dev")}}
 }
 
 func portsOf(ranges ...uint64) *mesos.Resource {
-	r := &mesos.Resource{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{}}
+	r := &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{}}
 	for i := 0; i < len(ranges); i += 2 {
 		r.Ranges.Range = append(r.Ranges.Range, &mesos.Value_Range{Begin: &ranges[i], End: &ranges[i+1]})
 	}
@@ -209,22 +209,22 @@ func portsOf(ranges ...uint64) *mesos.Resource {
 func (w *world) populate() *world {
 	w.views.Apply(
 		view.MasterEvent(&protocol.ViewEvent_Master{
-			Info: &mesos.MasterInfo{Id: proto.String("M"), Ip: proto.Uint32(1), Port: proto.Uint32(5050), Pid: proto.String("master@10.0.0.1:5050"),
-				Hostname: proto.String("m1"), Version: proto.String("1.0")},
-			Term: proto.Uint64(3), ElectedTime: proto.Float64(1234.5), Cluster: proto.String("c"),
+			Info: &mesos.MasterInfo{Id: new("M"), Ip: proto.Uint32(1), Port: proto.Uint32(5050), Pid: new("master@10.0.0.1:5050"),
+				Hostname: new("m1"), Version: new("1.0")},
+			Term: proto.Uint64(3), ElectedTime: new(1234.5), Cluster: new("c"),
 		}),
 		view.AgentEvent(agentFact("S1")),
-		view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String("S2")}, Hostname: proto.String("h2")}),
+		view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S2")}, Hostname: new("h2")}),
 		view.AgentRemovedEvent("S3", &mesos.TimeInfo{Nanoseconds: proto.Int64(7)}),
 		view.FrameworkEvent(frameworkFact("F1")),
 		view.TaskEvent(taskFact("F1", "t1", mesos.TaskState_TASK_RUNNING, 20), nil, false),
 		view.TaskEvent(taskFact("F1", "t2", mesos.TaskState_TASK_RUNNING, 10), nil, false),
 		view.TaskEvent(taskFact("F1", "t0", mesos.TaskState_TASK_FINISHED, 30), nil, false),
 		view.TaskRemovedEvent("F1", "t0", true),
-		view.OfferEvent(&mesos.Offer{Id: &mesos.OfferID{Value: proto.String("O1")}, FrameworkId: frameworkID("F1"),
-			AgentId: &mesos.AgentID{Value: proto.String("S1")}, Hostname: proto.String("h1"), Resources: []*mesos.Resource{scalarOf("cpus", 1)}}),
-		view.WeightEvent(&mesos.WeightInfo{Role: proto.String("ops"), Weight: proto.Float64(2.5)}),
-		view.QuotaEvent(&quota.QuotaConfig{Role: proto.String("ops"), Guarantees: map[string]*mesos.Value_Scalar{"cpus": scalarOf("cpus", 1).Scalar},
+		view.OfferEvent(&mesos.Offer{Id: &mesos.OfferID{Value: new("O1")}, FrameworkId: frameworkID("F1"),
+			AgentId: &mesos.AgentID{Value: new("S1")}, Hostname: new("h1"), Resources: []*mesos.Resource{scalarOf("cpus", 1)}}),
+		view.WeightEvent(&mesos.WeightInfo{Role: new("ops"), Weight: new(2.5)}),
+		view.QuotaEvent(&quota.QuotaConfig{Role: new("ops"), Guarantees: map[string]*mesos.Value_Scalar{"cpus": scalarOf("cpus", 1).Scalar},
 			Limits: map[string]*mesos.Value_Scalar{"cpus": scalarOf("cpus", 2).Scalar, "mem": scalarOf("mem", 0).Scalar}}),
 		&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}},
 	)
@@ -234,16 +234,16 @@ func (w *world) populate() *world {
 func agentFact(id string) *master.Response_GetAgents_Agent {
 	reserved := scalarOf("cpus", 1.5)
 	reserved.AllocationInfo = nil
-	reserved.Reservations = []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: proto.String("ops")}}
+	reserved.Reservations = []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: new("ops")}}
 	revocable := scalarOf("cpus", 2)
 	revocable.Revocable = &mesos.Resource_RevocableInfo{}
 	text := func(name, v string) *mesos.Attribute {
 		return &mesos.Attribute{Name: &name, Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &v}}
 	}
 	return &master.Response_GetAgents_Agent{
-		AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}, Hostname: proto.String("h1"), Port: proto.Int32(5051),
+		AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}, Hostname: new("h1"), Port: proto.Int32(5051),
 			Attributes: []*mesos.Attribute{text("rack", "a"), text("zone", "<b>")}},
-		Active: proto.Bool(true), Version: proto.String("1.0"), Pid: proto.String("slave(1)@10.0.0.2:5051"),
+		Active: new(true), Version: new("1.0"), Pid: new("slave(1)@10.0.0.2:5051"),
 		RegisteredTime: &mesos.TimeInfo{Nanoseconds: proto.Int64(1500000000)},
 		TotalResources: []*mesos.Resource{scalarOf("cpus", 0.1), scalarOf("cpus", 0.2), reserved, revocable, portsOf(31000, 31005, 32000, 32000, 31006, 31007)},
 		Capabilities:   []*mesos.AgentInfo_Capability{{Type: mesos.AgentInfo_Capability_MULTI_ROLE.Enum()}},
@@ -252,9 +252,9 @@ func agentFact(id string) *master.Response_GetAgents_Agent {
 
 func frameworkFact(id string) *master.Response_GetFrameworks_Framework {
 	return &master.Response_GetFrameworks_Framework{
-		FrameworkInfo: &mesos.FrameworkInfo{Id: frameworkID(id), Name: proto.String("n"), User: proto.String("u"), Roles: []string{"dev"},
+		FrameworkInfo: &mesos.FrameworkInfo{Id: frameworkID(id), Name: new("n"), User: new("u"), Roles: []string{"dev"},
 			Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}},
-		Active: proto.Bool(true), Connected: proto.Bool(true), Recovered: proto.Bool(false),
+		Active: new(true), Connected: new(true), Recovered: new(false),
 		RegisteredTime:     &mesos.TimeInfo{Nanoseconds: proto.Int64(2e9)},
 		AllocatedResources: []*mesos.Resource{scalarOf("cpus", 0.5)}, OfferedResources: []*mesos.Resource{scalarOf("cpus", 1)},
 	}
@@ -262,10 +262,10 @@ func frameworkFact(id string) *master.Response_GetFrameworks_Framework {
 
 func taskFact(framework, id string, state mesos.TaskState, at float64) *mesos.Task {
 	return &mesos.Task{
-		Name: proto.String("n-" + id), TaskId: &mesos.TaskID{Value: &id}, FrameworkId: frameworkID(framework),
-		AgentId: &mesos.AgentID{Value: proto.String("S1")}, State: state.Enum(), Resources: []*mesos.Resource{scalarOf("cpus", 0.25)},
-		Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("k"), Value: proto.String("v")}}},
+		Name: new("n-" + id), TaskId: &mesos.TaskID{Value: &id}, FrameworkId: frameworkID(framework),
+		AgentId: &mesos.AgentID{Value: new("S1")}, State: state.Enum(), Resources: []*mesos.Resource{scalarOf("cpus", 0.25)},
+		Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("k"), Value: new("v")}}},
 		Statuses: []*mesos.TaskStatus{{TaskId: &mesos.TaskID{Value: &id}, State: state.Enum(), Timestamp: &at,
-			ContainerStatus: &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: proto.String("10.1.1.1")}}}}}}},
+			ContainerStatus: &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: new("10.1.1.1")}}}}}}},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net"
 	"net/http"
@@ -221,8 +222,7 @@ func (e *StatusError) Error() string {
 // Temporary reports whether a failed call may succeed if it is retried, possibly on another node. This is true for
 // connection failures and for an unavailable or overloaded node.
 func Temporary(err error) bool {
-	var status *StatusError
-	if errors.As(err, &status) {
+	if status, ok := errors.AsType[*StatusError](err); ok {
 		return status.Code == http.StatusServiceUnavailable || status.Code == http.StatusTooManyRequests ||
 			status.Code == http.StatusBadGateway || status.Code == http.StatusGatewayTimeout
 	}
@@ -268,17 +268,14 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, he
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", method, path, err)
 	}
-	for name, values := range header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, header)
 	c.addCredentials(req)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		var wrapped *url.Error
-		if errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err // avoid repeating the URL
 		}
 		return nil, fmt.Errorf("%w: %s %s: %w", ErrDisconnected, method, target, err)

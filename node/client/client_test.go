@@ -80,7 +80,7 @@ func TestOperatorCallReturnsResponse(t *testing.T) {
 					"p:s at /api/v1", &call, err, who, secret, r.URL)
 			}
 			w.Header().Set("Content-Type", string(format))
-			if err := write(w, r, &master.Response{Type: master.Response_GET_HEALTH.Enum(), GetHealth: &master.Response_GetHealth{Healthy: proto.Bool(true)}}); err != nil {
+			if err := write(w, r, &master.Response{Type: master.Response_GET_HEALTH.Enum(), GetHealth: &master.Response_GetHealth{Healthy: new(true)}}); err != nil {
 				t.Error(err)
 			}
 		}))
@@ -163,7 +163,7 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 		from := min(call.GetReadFile().GetOffset(), uint64(len(content)))
 		to := min(from+3, uint64(len(content))) // return fewer bytes than requested
 		w.Header().Set("Content-Type", string(client.Protobuf))
-		if err := write(w, r, &agent.Response{ReadFile: &agent.Response_ReadFile{Size: proto.Uint64(uint64(len(content))), Data: content[from:to:to]}}); err != nil {
+		if err := write(w, r, &agent.Response{ReadFile: &agent.Response_ReadFile{Size: new(uint64(len(content))), Data: content[from:to:to]}}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -224,12 +224,12 @@ func (w record) Write(p []byte) (int, error) { return len(p), w(p) }
 func subscribed() *scheduler.Event {
 	return &scheduler.Event{
 		Type:       scheduler.Event_SUBSCRIBED.Enum(),
-		Subscribed: &scheduler.Event_Subscribed{FrameworkId: &mesos.FrameworkID{Value: proto.String("f-0")}},
+		Subscribed: &scheduler.Event_Subscribed{FrameworkId: &mesos.FrameworkID{Value: new("f-0")}},
 	}
 }
 
 func info() *mesos.FrameworkInfo {
-	return &mesos.FrameworkInfo{User: proto.String("root"), Name: proto.String("test")}
+	return &mesos.FrameworkInfo{User: new("root"), Name: new("test")}
 }
 
 func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
@@ -262,7 +262,7 @@ func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 				t.Fatalf("Next() = %v, %v; want an event of type %v", e, err, want)
 			}
 		}
-		if err := s.Accept(t.Context(), 60, []*mesos.OfferID{{Value: proto.String("o")}}, client.Launch()); err != nil {
+		if err := s.Accept(t.Context(), 60, []*mesos.OfferID{{Value: new("o")}}, client.Launch()); err != nil {
 			t.Fatal(err)
 		}
 		call := <-calls

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/client"
 	"muster/node/recordio"
 	"muster/offers/mesos"
@@ -89,14 +87,14 @@ func (c *cluster) made() (types []scheduler.Call_Type) {
 
 func offer() *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: []*mesos.Offer{{
-		Id: &mesos.OfferID{Value: proto.String("o")}, FrameworkId: &mesos.FrameworkID{Value: proto.String("f-0")},
-		AgentId: &mesos.AgentID{Value: proto.String("a")}, Hostname: proto.String("h"),
+		Id: &mesos.OfferID{Value: new("o")}, FrameworkId: &mesos.FrameworkID{Value: new("f-0")},
+		AgentId: &mesos.AgentID{Value: new("a")}, Hostname: new("h"),
 	}}}}
 }
 
 func update(state mesos.TaskState) *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
-		TaskId: &mesos.TaskID{Value: proto.String("t")}, AgentId: &mesos.AgentID{Value: proto.String("a")},
+		TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")},
 		State: state.Enum(), Uuid: []byte("0123456789abcdef"),
 	}}}
 }
@@ -111,7 +109,7 @@ func launcher(ctx context.Context, s *client.Session, e *scheduler.Event) error 
 	case scheduler.Event_OFFERS:
 		o := e.GetOffers().GetOffers()[0]
 		return s.Accept(ctx, 5, []*mesos.OfferID{o.GetId()}, client.Launch(&mesos.TaskInfo{
-			Name: proto.String("t"), TaskId: &mesos.TaskID{Value: proto.String("t")}, AgentId: o.GetAgentId(),
+			Name: new("t"), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: o.GetAgentId(),
 		}))
 	case scheduler.Event_UPDATE:
 		if e.GetUpdate().GetStatus().GetState() == mesos.TaskState_TASK_FINISHED {
@@ -185,7 +183,7 @@ func TestRunResubscribesAndReconciles(t *testing.T) {
 func TestRunStopsOnErrorEventAndCancel(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
-		send(&scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String("Framework has been removed")}})
+		send(&scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: new("Framework has been removed")}})
 		<-gone
 	}
 	f := client.Framework{Info: info(), Handle: launcher, Teardown: true}
@@ -318,7 +316,7 @@ func TestRunResubscribesWithUpdatedSettings(t *testing.T) {
 		send(subscribed())
 	}
 	as := func(name string, roles ...string) *mesos.FrameworkInfo {
-		return &mesos.FrameworkInfo{User: proto.String("u"), Name: &name, Roles: roles}
+		return &mesos.FrameworkInfo{User: new("u"), Name: &name, Roles: roles}
 	}
 	times := 0
 	f := client.Framework{Info: as("f", "a", "b"), Suppressed: []string{"a"}, Handle: func(ctx context.Context, s *client.Session, _ *scheduler.Event) error {

@@ -10,8 +10,6 @@ import (
 	"net/url"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
 )
@@ -157,7 +155,7 @@ func (c *Client) DownloadFile(ctx context.Context, path string) (io.ReadCloser, 
 func (c *Client) ReadFile(ctx context.Context, path string, offset, length uint64) (data []byte, size uint64, err error) {
 	reply, err := c.Agent(ctx, &agent.Call{
 		Type:     agent.Call_READ_FILE.Enum(),
-		ReadFile: &agent.Call_ReadFile{Path: &path, Offset: &offset, Length: proto.Uint64(length)},
+		ReadFile: &agent.Call_ReadFile{Path: &path, Offset: &offset, Length: new(length)},
 	})
 	if err != nil {
 		return nil, 0, err

@@ -124,19 +124,19 @@ func TestZeroShareIsNotDefault(t *testing.T) {
 }
 
 func TestHiddenIncludesConfiguredPaths(t *testing.T) {
-	c := Config{Dir: "/data", File: "/root/muster.yaml", Secrets: "/root/secrets", Images: Images{Auth: "file:///root/config.json"}}
+	c := Config{Dir: "/data", File: "/root/muster.yaml", Secrets: "/root/secrets", Auth: "file:///root/config.json"}
 	want := []string{"/data", "/etc/muster", "/root/muster.yaml", "/root/secrets", "/root/config.json"}
 	if got := c.HiddenPaths(); !slices.Equal(got, want) {
 		t.Errorf("Hidden() = %v, want %v", got, want)
 	}
-	if got := (Config{Dir: "/data", Images: Images{Auth: ` {"auths":{}}`}}).HiddenPaths(); len(got) != 2 {
+	if got := (Config{Dir: "/data", Auth: ` {"auths":{}}`}).HiddenPaths(); len(got) != 2 {
 		t.Errorf("Hidden() = %v, want 2 paths", got)
 	}
 }
 
 func TestFetcherFollowsDiskQuotaSetting(t *testing.T) {
 	for _, enforce := range []bool{false, true} {
-		if c, err := set(t, Config{Files: Files{EnforceDisk: enforce}}).FetcherConfig(); err != nil || c.Quota != enforce {
+		if c, err := set(t, Config{EnforceDisk: enforce}).FetcherConfig(); err != nil || c.Quota != enforce {
 			t.Errorf("with enforce_container_disk_quota = %v, the fetcher has Quota = %v (error %v); want the same "+
 				"value", enforce, c.Quota, err)
 		}

@@ -102,7 +102,7 @@ func TestLargeCallsTakeSeveralPermits(t *testing.T) {
 func TestRemoteStreamIsVerifiedByFirstAcceptedCall(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
-		r.stream = proto.String("s")
+		r.stream = new("s")
 		r.done(callOf("F", scheduler.Call_REVIVE), 403)
 		if r.known("s", "F", "") {
 			t.Error("the stream is marked as verified before the leader accepted any of its calls, want it unverified")
@@ -165,7 +165,7 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 		}
 		for _, ask := range []func() (Reply, error){
 			func() (Reply, error) { return r.OperatorCall(ctx, "p", &protocol.Operate{}) },
-			func() (Reply, error) { return r.Explain(ctx, &protocol.Explain{Principal: proto.String("p")}) },
+			func() (Reply, error) { return r.Explain(ctx, &protocol.Explain{Principal: new("p")}) },
 		} {
 			if reply, err := ask(); err != nil || reply.Code != http.StatusTooManyRequests || reply.RetryAfter != 1 {
 				t.Errorf("operator call over the limit: got %+v, %v, want 429", reply, err)
@@ -216,7 +216,7 @@ func TestLeaderRetryAfterIsForwarded(t *testing.T) {
 		got := r.call(callOf("F", scheduler.Call_REVIVE))
 		id := r.one().GetCall().GetCallId()
 		r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
-			CallId: &id, Code: proto.Uint32(429), RetryAfter: proto.Uint32(7), Message: proto.String("slowly")}}})
+			CallId: &id, Code: proto.Uint32(429), RetryAfter: proto.Uint32(7), Message: new("slowly")}}})
 		if a := <-got; a.reply.Code != 429 || a.reply.RetryAfter != 7 || a.reply.Message != "slowly" {
 			t.Errorf("the call returned %+v, want the leader's 429 reply with Retry-After 7", a)
 		}

@@ -11,8 +11,6 @@ import (
 	"time"
 	"uuid"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/feature"
 	"muster/node/link"
 	"muster/offers/lib/ratelimit"
@@ -281,7 +279,7 @@ func (g *Gateway) notifyClosed(session string, why error) {
 	if g.connected {
 		closed := &protocol.Closed{SessionId: &session}
 		if closedByGateway(why) {
-			closed.CutOff = proto.Bool(true)
+			closed.CutOff = new(true)
 		}
 		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: closed}})
 	}
@@ -350,5 +348,5 @@ func optional(s string) *string {
 	if s == "" {
 		return nil
 	}
-	return proto.String(s)
+	return new(s)
 }

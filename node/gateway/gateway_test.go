@@ -148,7 +148,7 @@ func TestSessionIsResumedAndItsOffersRescinded(t *testing.T) {
 		s := r.session("F1", "a")
 		r.event(s.ID, offersEvent("O1", "O2", "O3", "O4"))
 		r.event(s.ID, &scheduler.Event{Type: scheduler.Event_RESCIND.Enum(), Rescind: &scheduler.Event_Rescind{OfferId: offersEvent("O2").Offers.Offers[0].Id}})
-		ids := []*mesos.OfferID{{Value: proto.String("I1")}, {Value: proto.String("I2")}, {Value: proto.String("I3")}}
+		ids := []*mesos.OfferID{{Value: new("I1")}, {Value: new("I2")}, {Value: new("I3")}}
 		r.event(s.ID, &scheduler.Event{Type: scheduler.Event_INVERSE_OFFERS.Enum(), InverseOffers: &scheduler.Event_InverseOffers{
 			InverseOffers: []*mesos.InverseOffer{{Id: ids[0]}, {Id: ids[1]}, {Id: ids[2]}}}})
 		r.event(s.ID, &scheduler.Event{Type: scheduler.Event_RESCIND_INVERSE_OFFER.Enum(), RescindInverseOffer: &scheduler.Event_RescindInverseOffer{InverseOfferId: ids[1]}})

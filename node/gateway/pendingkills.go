@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/lib/recent"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -113,7 +111,7 @@ func (g *Gateway) replayNext(s *Session) {
 		g.lastCall++
 		g.replayed[g.lastCall] = s
 		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-			CallId: proto.Uint64(g.lastCall), SessionId: &s.ID, Principal: optional(s.principal), Call: w.call, Known: proto.Bool(true), Repeated: proto.Bool(true),
+			CallId: new(g.lastCall), SessionId: &s.ID, Principal: optional(s.principal), Call: w.call, Known: new(true), Repeated: new(true),
 		}}, Authorization: optional(s.authorization)})
 		return
 	}

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -20,7 +18,7 @@ func killCall(task string) *scheduler.Call {
 
 func shutdownCall(executor string) *scheduler.Call {
 	c := callOf("F1", scheduler.Call_SHUTDOWN)
-	c.Shutdown = &scheduler.Call_Shutdown{ExecutorId: &mesos.ExecutorID{Value: &executor}, AgentId: &mesos.AgentID{Value: proto.String("A1")}}
+	c.Shutdown = &scheduler.Call_Shutdown{ExecutorId: &mesos.ExecutorID{Value: &executor}, AgentId: &mesos.AgentID{Value: new("A1")}}
 	return c
 }
 
@@ -61,7 +59,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 		status("t1", mesos.TaskState_TASK_RUNNING)
 		status("t2", mesos.TaskState_TASK_KILLING)
 		r.event(s.ID, &scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{
-			ExecutorId: &mesos.ExecutorID{Value: proto.String("e1")}, AgentId: &mesos.AgentID{Value: proto.String("A1")}}})
+			ExecutorId: &mesos.ExecutorID{Value: new("e1")}, AgentId: &mesos.AgentID{Value: new("A1")}}})
 		printed(3, "e2", "t1")
 		synctest.Sleep(pendingFor + 1)
 		printed(4, "t1")
@@ -70,9 +68,9 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 		again := callOf("F1", scheduler.Call_ACCEPT)
 		again.Accept = &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{{
 			Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{
-				{TaskId: &mesos.TaskID{Value: proto.String("t2")}, AgentId: &mesos.AgentID{Value: proto.String("A1")}},
-				{TaskId: &mesos.TaskID{Value: proto.String("t3")}, AgentId: &mesos.AgentID{Value: proto.String("A1")},
-					Executor: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("e3")}}},
+				{TaskId: &mesos.TaskID{Value: new("t2")}, AgentId: &mesos.AgentID{Value: new("A1")}},
+				{TaskId: &mesos.TaskID{Value: new("t3")}, AgentId: &mesos.AgentID{Value: new("A1")},
+					Executor: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("e3")}}},
 			}},
 		}}}
 		for _, c := range []*scheduler.Call{killCall("t2"), killCall("t3"), shutdownCall("e3"), again, killCall("t3")} {

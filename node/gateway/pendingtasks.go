@@ -3,8 +3,6 @@ package gateway
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -98,7 +96,7 @@ func (g *Gateway) pendingByFramework() []*protocol.GatewayToMaster {
 		in := group{key.framework, p.authorization}
 		f := byFramework[in]
 		if f == nil {
-			f = &protocol.Pending{FrameworkId: &mesos.FrameworkID{Value: proto.String(key.framework)}}
+			f = &protocol.Pending{FrameworkId: &mesos.FrameworkID{Value: new(key.framework)}}
 			byFramework[in] = f
 			all = append(all, &protocol.GatewayToMaster{
 				Message: &protocol.GatewayToMaster_Pending{Pending: f}, Authorization: optional(p.authorization),

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/proto"
 
 	"muster/node/link"
 	"muster/offers/mesos"
@@ -54,7 +53,7 @@ var errNotTaken = errors.New("not taken")
 func frameworkID(id string) *mesos.FrameworkID { return &mesos.FrameworkID{Value: &id} }
 
 func subscribeCall(id string, roles ...string) *scheduler.Call {
-	info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), Roles: roles,
+	info := &mesos.FrameworkInfo{User: new("u"), Name: new("n"), Roles: roles,
 		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}}
 	c := &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: info}}
 	if id != "" {
@@ -71,11 +70,11 @@ func acceptCall(framework string, offers, tasks []string) *scheduler.Call {
 	c := callOf(framework, scheduler.Call_ACCEPT)
 	c.Accept = &scheduler.Call_Accept{}
 	for _, o := range offers {
-		c.Accept.OfferIds = append(c.Accept.OfferIds, &mesos.OfferID{Value: proto.String(o)})
+		c.Accept.OfferIds = append(c.Accept.OfferIds, &mesos.OfferID{Value: new(o)})
 	}
 	var infos []*mesos.TaskInfo
 	for _, t := range tasks {
-		infos = append(infos, &mesos.TaskInfo{Name: proto.String(t), TaskId: &mesos.TaskID{Value: proto.String(t)}, AgentId: &mesos.AgentID{Value: proto.String("S0")}})
+		infos = append(infos, &mesos.TaskInfo{Name: new(t), TaskId: &mesos.TaskID{Value: new(t)}, AgentId: &mesos.AgentID{Value: new("S0")}})
 	}
 	c.Accept.Operations = []*mesos.Offer_Operation{{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: infos}}}
 	return c
@@ -88,14 +87,14 @@ func subscribedEvent(framework string) *scheduler.Event {
 func offersEvent(ids ...string) *scheduler.Event {
 	e := &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{}}
 	for _, id := range ids {
-		e.Offers.Offers = append(e.Offers.Offers, &mesos.Offer{Id: &mesos.OfferID{Value: proto.String(id)}})
+		e.Offers.Offers = append(e.Offers.Offers, &mesos.Offer{Id: &mesos.OfferID{Value: new(id)}})
 	}
 	return e
 }
 
 func updateEvent(task string) *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
-		TaskId: &mesos.TaskID{Value: proto.String(task)}, State: mesos.TaskState_TASK_RUNNING.Enum(),
+		TaskId: &mesos.TaskID{Value: new(task)}, State: mesos.TaskState_TASK_RUNNING.Enum(),
 	}}}
 }
 

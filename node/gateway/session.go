@@ -39,7 +39,7 @@ const reportEvery = 1024
 func newSession(id, principal string, call *scheduler.Call, memory *atomic.Int64) *Session {
 	return &Session{
 		ID: id, principal: principal, call: proto.CloneOf(call), answered: make(chan struct{}),
-		eventQueue: eventQueue{memory: memory, ended: make(chan struct{}), more: make(chan struct{}, 1)},
+		memory: memory, ended: make(chan struct{}), more: make(chan struct{}, 1),
 	}
 }
 
@@ -66,14 +66,14 @@ func (s *Session) rescind() {
 func rescindEvent(id string) *scheduler.Event {
 	return &scheduler.Event{
 		Type:    scheduler.Event_RESCIND.Enum(),
-		Rescind: &scheduler.Event_Rescind{OfferId: &mesos.OfferID{Value: proto.String(id)}},
+		Rescind: &scheduler.Event_Rescind{OfferId: &mesos.OfferID{Value: new(id)}},
 	}
 }
 
 func rescindInverseEvent(id string) *scheduler.Event {
 	return &scheduler.Event{
 		Type:                scheduler.Event_RESCIND_INVERSE_OFFER.Enum(),
-		RescindInverseOffer: &scheduler.Event_RescindInverseOffer{InverseOfferId: &mesos.OfferID{Value: proto.String(id)}},
+		RescindInverseOffer: &scheduler.Event_RescindInverseOffer{InverseOfferId: &mesos.OfferID{Value: new(id)}},
 	}
 }
 
@@ -111,12 +111,12 @@ func (s *Session) observe(e *scheduler.Event) {
 func (s *Session) open() *protocol.GatewayToMaster { return s.subscribe(nil) }
 
 // resume returns the message that restores an established session on a new connection to a leader.
-func (s *Session) resume() *protocol.GatewayToMaster { return s.subscribe(proto.Bool(true)) }
+func (s *Session) resume() *protocol.GatewayToMaster { return s.subscribe(new(true)) }
 
 func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
 	s.received, s.reported = 0, 0
 	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-		Paced: proto.Bool(true), SessionId: &s.ID, Principal: optional(s.principal), Call: proto.CloneOf(s.call), Resume: resume, Requests: s.requests,
+		Paced: new(true), SessionId: &s.ID, Principal: optional(s.principal), Call: proto.CloneOf(s.call), Resume: resume, Requests: s.requests,
 	}}, Authorization: optional(s.authorization)}
 }
 

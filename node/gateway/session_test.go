@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -155,7 +153,7 @@ func TestSessionIsResumedWithCallsFromOtherNodes(t *testing.T) {
 		suppress := callOf("F1", scheduler.Call_SUPPRESS)
 		suppress.Suppress = &scheduler.Call_Suppress{Roles: []string{"b"}}
 		request := callOf("F1", scheduler.Call_REQUEST)
-		request.Request = &scheduler.Call_Request{Requests: []*mesos.Request{{AgentId: &mesos.AgentID{Value: proto.String("S1")}}}}
+		request.Request = &scheduler.Call_Request{Requests: []*mesos.Request{{AgentId: &mesos.AgentID{Value: new("S1")}}}}
 		r.receive(settledCall(s.ID, suppress))
 		r.receive(settledCall(s.ID, request))
 		r.receive(settledCall("unknown", suppress))

@@ -219,7 +219,7 @@ func TestDeletedImageIsReleasedAndNodesGoIdle(t *testing.T) {
 func TestPutRejectsBlobsFromRegistries(t *testing.T) {
 	simulate(t, func(c *testCluster) {
 		private := blob.Ref{Scope: "repository r/private", Digest: fmt.Sprintf("sha256:%064d", 0), Size: 1}
-		img := Image{Name: testName, Contents: image.Contents{Blobs: slices.Repeat([]blob.Ref{private}, 3)}}
+		img := Image{Name: testName, Blobs: slices.Repeat([]blob.Ref{private}, 3)}
 		if err := c.Put(c.t.Context(), img, "n1"); !errors.Is(err, registry.ErrInvalid) {
 			c.t.Errorf("got %v, want ErrInvalid", err)
 		}

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
@@ -19,7 +17,7 @@ func viewOf(leader string, received, awaited []string) *view.View {
 	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Master_{Master: &protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: &leader}}}})
 	task := func(agent, id string, state mesos.TaskState) {
 		v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Task{Task: &protocol.ViewEvent_TaskUpdated{Task: &mesos.Task{
-			TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, AgentId: &mesos.AgentID{Value: &agent}, State: state.Enum(),
+			TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: new("f")}, AgentId: &mesos.AgentID{Value: &agent}, State: state.Enum(),
 		}}}})
 	}
 	for _, id := range received {

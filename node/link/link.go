@@ -97,5 +97,5 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 
 // refuse rejects a link by sending a handshake message that contains the reason.
 func (f *frames) refuse(why error) error {
-	return f.write(&protocol.Hello{Refused: proto.String(why.Error())}, true)
+	return f.write(&protocol.Hello{Refused: new(why.Error())}, true)
 }

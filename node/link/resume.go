@@ -4,8 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/protocol"
 	"muster/offers/view"
 )
@@ -131,7 +129,7 @@ func (s *suspendedView) restore(r *Replica, hello *protocol.Hello) {
 	if s.v == nil || s.term != hello.GetTerm() {
 		return
 	}
-	hello.ResumeMasterId, hello.ResumePublished = proto.String(masterID(s.v)), proto.Uint64(s.position)
+	hello.ResumeMasterId, hello.ResumePublished = new(masterID(s.v)), new(s.position)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.v, r.snapshot = s.v.Clone(), nil

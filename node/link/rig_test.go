@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -237,7 +236,7 @@ func wantStrings(t *testing.T, got []string, want ...string) {
 
 func agentEvent(id string) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_RecoveredAgent{RecoveredAgent: &mesos.AgentInfo{
-		Hostname: proto.String(id), Id: &mesos.AgentID{Value: proto.String(id)},
+		Hostname: new(id), Id: &mesos.AgentID{Value: new(id)},
 	}}}
 }
 

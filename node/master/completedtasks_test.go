@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -16,14 +14,14 @@ import (
 // failed too. A task that its agent reports again must be listed only once, even if the timestamps differ.
 func TestCompletedTasksAreInheritedFromPreviousLeader(t *testing.T) {
 	ended := func(id string, at float64) *mesos.Task {
-		return &mesos.Task{Name: &id, TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: proto.String("f")},
+		return &mesos.Task{Name: &id, TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: new("f")},
 			State: mesos.TaskState_TASK_KILLED.Enum(), Statuses: []*mesos.TaskStatus{{State: mesos.TaskState_TASK_KILLED.Enum(), Timestamp: &at}}}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.cfg.CompletedTasks = func() []*mesos.Task { return []*mesos.Task{ended("lost", 2), ended("known", 3)} }
 		must(t, r.facts.Apply(&registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{
-			Framework: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: proto.String("f")}, User: proto.String("u"), Name: proto.String("n"), FailoverTimeout: proto.Float64(1e6)},
+			Framework: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("f")}, User: new("u"), Name: new("n"), FailoverTimeout: new(1e6)},
 		}}}))
 		r.lead(5)
 		defer r.stop()

@@ -33,11 +33,11 @@ func TestCallsAreCountedOnlyForExistingFrameworks(t *testing.T) {
 		calls := func(id *mesos.FrameworkID, types ...scheduler.Call_Type) {
 			for _, c := range types {
 				must(t, up.Receive(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-					CallId: proto.Uint64(1), SessionId: proto.String("s"), Call: &scheduler.Call{FrameworkId: id, Type: c.Enum()}}}}))
+					CallId: proto.Uint64(1), SessionId: new("s"), Call: &scheduler.Call{FrameworkId: id, Type: c.Enum()}}}}))
 			}
 			synctest.Wait()
 		}
-		calls(&mesos.FrameworkID{Value: proto.String("nobody")}, scheduler.Call_REVIVE)
+		calls(&mesos.FrameworkID{Value: new("nobody")}, scheduler.Call_REVIVE)
 		calls(id, scheduler.Call_REVIVE, scheduler.Call_SUPPRESS, scheduler.Call_REVIVE)
 		list := r.Counts().Frameworks
 		if len(list) != 1 || list[0].TotalCalls() != 4 || list[0].Calls[scheduler.Call_REVIVE] != 2 || list[0].Throttled != 1 || list[0].Info.GetName() != "n" {
@@ -84,19 +84,19 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		call := func(c *scheduler.Call) {
 			t.Helper()
 			calls++
-			must(t, fromGateway.Receive(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{CallId: &calls, SessionId: proto.String("s"), Call: c}}}))
+			must(t, fromGateway.Receive(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{CallId: &calls, SessionId: new("s"), Call: c}}}))
 			synctest.Wait()
 		}
 		offer, framework := next()
 		launch := func(task string, offer *mesos.OfferID) *scheduler.Call {
 			return &scheduler.Call{FrameworkId: framework, Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{offer}, Operations: []*mesos.Offer_Operation{
 				{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{{
-					Name: &task, TaskId: &mesos.TaskID{Value: &task}, AgentId: agent, Command: &mesos.CommandInfo{Value: proto.String("true")},
-					Resources: []*mesos.Resource{{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}},
+					Name: &task, TaskId: &mesos.TaskID{Value: &task}, AgentId: agent, Command: &mesos.CommandInfo{Value: new("true")},
+					Resources: []*mesos.Resource{{Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}},
 				}}}},
 			}}}
 		}
-		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{offer.GetId(), {Value: proto.String("gone")}}}})
+		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{offer.GetId(), {Value: new("gone")}}}})
 		if al, ok := r.AllocatorStats(); !ok || al.Filters["*"] != 1 || len(al.Suppressed) != 0 {
 			t.Errorf("Allocation() after a DECLINE = %+v, %t; want one filter for role * and no suppressed roles",
 				al, ok)
@@ -111,16 +111,16 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		}
 		must(t, fromAgent.Receive(update("t")), fromAgent.Receive(update("t")), fromAgent.Receive(update("unknown")))
 		acknowledge := func(agent *mesos.AgentID) *scheduler.Call {
-			return &scheduler.Call{FrameworkId: framework, Type: scheduler.Call_ACKNOWLEDGE.Enum(), Acknowledge: &scheduler.Call_Acknowledge{TaskId: &mesos.TaskID{Value: proto.String("t")}, AgentId: agent, Uuid: uuid}}
+			return &scheduler.Call{FrameworkId: framework, Type: scheduler.Call_ACKNOWLEDGE.Enum(), Acknowledge: &scheduler.Call_Acknowledge{TaskId: &mesos.TaskID{Value: new("t")}, AgentId: agent, Uuid: uuid}}
 		}
 		synctest.Wait()
 		call(acknowledge(agent))
-		call(acknowledge(&mesos.AgentID{Value: proto.String("nobody")}))
+		call(acknowledge(&mesos.AgentID{Value: new("nobody")}))
 		message := func(agent *mesos.AgentID) *scheduler.Call {
-			return &scheduler.Call{FrameworkId: framework, Type: scheduler.Call_MESSAGE.Enum(), Message: &scheduler.Call_Message{AgentId: agent, ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}, Data: []byte("x")}}
+			return &scheduler.Call{FrameworkId: framework, Type: scheduler.Call_MESSAGE.Enum(), Message: &scheduler.Call_Message{AgentId: agent, ExecutorId: &mesos.ExecutorID{Value: new("e")}, Data: []byte("x")}}
 		}
 		call(message(agent))
-		call(message(&mesos.AgentID{Value: proto.String("nobody")}))
+		call(message(&mesos.AgentID{Value: new("nobody")}))
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{}})
 		if al, ok := r.AllocatorStats(); !ok || !slices.Equal(al.Suppressed[framework.GetValue()], []string{"*"}) {
 			t.Errorf("Allocation() after a SUPPRESS = %+v, %t; want role * suppressed", al, ok)

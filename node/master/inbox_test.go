@@ -8,19 +8,17 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/protocol"
 )
 
 func call(id uint64, session string, known bool) *protocol.GatewayToMaster {
 	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-		CallId: proto.Uint64(id), SessionId: proto.String(session), Known: proto.Bool(known)}}}
+		CallId: new(id), SessionId: new(session), Known: new(known)}}}
 }
 
 func closed(session string) *protocol.GatewayToMaster {
-	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: &protocol.Closed{SessionId: proto.String(session)}}}
+	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: &protocol.Closed{SessionId: new(session)}}}
 }
 
 func operate() *protocol.GatewayToMaster {

@@ -8,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/link"
 	"muster/offers"
 	"muster/offers/mesos"
@@ -79,7 +77,7 @@ func TestDroppedMessageIsReplacedByHeartbeat(t *testing.T) {
 		g.take()
 		g.full = func(m *protocol.MasterToGateway) bool { return m.GetEvent().GetEvent().GetMessage() != nil }
 		must(t, fromAgent.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_ExecutorMessage{ExecutorMessage: &protocol.ExecutorMessage{
-			FrameworkId: id, ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}, Data: []byte("x"),
+			FrameworkId: id, ExecutorId: &mesos.ExecutorID{Value: new("e")}, Data: []byte("x"),
 		}}}))
 		if got := g.take(); len(got) != 1 || got[0].GetEvent().GetSessionId() != "s" || got[0].GetEvent().GetEvent().GetType() != scheduler.Event_HEARTBEAT {
 			t.Errorf("the gateway received %v, want a heartbeat", got)

@@ -3,6 +3,7 @@ package master
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -55,12 +56,7 @@ func (q *quorum) release() {
 func (q *quorum) proposed(is func(*registry.Op) bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, op := range q.ops {
-		if is(op) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(q.ops, is)
 }
 
 // peer is the remote end of a link. It records the messages from the master.
@@ -126,7 +122,7 @@ func newRig(t *testing.T) *rig {
 	q := &quorum{}
 	return &rig{t: t, quorum: q, facts: registry.NewState(), Master: New(Config{
 		Info: func(id string) *mesos.MasterInfo {
-			return &mesos.MasterInfo{Id: &id, Ip: proto.Uint32(1), Port: proto.Uint32(5050), Hostname: proto.String("m")}
+			return &mesos.MasterInfo{Id: &id, Ip: proto.Uint32(1), Port: proto.Uint32(5050), Hostname: new("m")}
 		},
 	}, q, nil)}
 }
@@ -184,15 +180,15 @@ func register() *protocol.AgentToMaster {
 		return &mesos.Resource{Name: &name, Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: v}}
 	}
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: &protocol.Register{
-		Agent:   &mesos.AgentInfo{Hostname: proto.String("h"), Resources: []*mesos.Resource{res("cpus", &cpus), res("mem", &mem)}},
-		Version: proto.String("1"), Incarnation: proto.String("i"), HttpAddress: proto.String("10.0.0.1:5051"),
+		Agent:   &mesos.AgentInfo{Hostname: new("h"), Resources: []*mesos.Resource{res("cpus", &cpus), res("mem", &mem)}},
+		Version: new("1"), Incarnation: new("i"), HttpAddress: new("10.0.0.1:5051"),
 	}}}
 }
 
 func subscribe(session string) *protocol.GatewayToMaster {
 	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
 		SessionId: &session, Call: &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{
-			FrameworkInfo: &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n")},
+			FrameworkInfo: &mesos.FrameworkInfo{User: new("u"), Name: new("n")},
 		}},
 	}}}
 }

@@ -105,8 +105,8 @@ func (l *Leader) rotate(ctx context.Context, o RotateRequest) (CAView, error) {
 		return CAView{}, err
 	}
 	op := &registry.BeginRotation{Rotation: &registry.Rotation{
-		Number: proto.Uint64(next.Generation()), CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover,
-		Began: proto.Int64(time.Now().UnixNano()), Overlap: proto.Int64(int64(overlap)),
+		Number: new(next.Generation()), CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover,
+		Began: new(time.Now().UnixNano()), Overlap: new(int64(overlap)),
 	}}
 	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: op}}); err != nil {
 		return CAView{}, err
@@ -175,7 +175,7 @@ func (l *Leader) mustWaitForMembers(r *registry.Rotation) bool {
 // startIssuingOp returns the operation that makes the new CA issue certificates. If the cluster has been through a
 // disaster recovery, the new CA also signs the document that authorized that recovery.
 func startIssuingOp(r *registry.Rotation, recovery *registry.Recovery, now time.Time) (*registry.Op, error) {
-	op := &registry.IssueAnew{Number: r.Number, Time: proto.Int64(now.UnixNano())}
+	op := &registry.IssueAnew{Number: r.Number, Time: new(now.UnixNano())}
 	if recovery != nil {
 		var err error
 		if op.Mandate, err = nextOf(r).SignEpochProof(recovery.GetEpoch(), identity.PeerID(recovery.GetPeerId())); err != nil {
@@ -191,6 +191,6 @@ func retireAuthority(r *registry.Rotation, now time.Time) (*registry.Op, error) 
 		return nil, err
 	}
 	return &registry.Op{Op: &registry.Op_RetireAuthority{RetireAuthority: &registry.RetireAuthority{
-		Number: r.Number, Retirement: retirement, Time: proto.Int64(now.UnixNano()),
+		Number: r.Number, Retirement: retirement, Time: new(now.UnixNano()),
 	}}}, nil
 }

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/consensus"
 	"muster/node/apitypes"
 	"muster/node/feature"
@@ -218,7 +216,7 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 	if err := l.release(ctx, p); err != nil {
 		return fmt.Errorf("%s was not removed: %w", name, err)
 	}
-	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p))}}}
+	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new(string(p))}}}
 	if err := term.Commit(ctx, op); err != nil {
 		return err
 	}
@@ -258,7 +256,7 @@ func (l *Leader) inQuorum(p identity.PeerID) bool {
 // AdmitMember returns the operation that makes a node a member.
 func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.Op {
 	return &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
-		PeerId: proto.String(string(p)), Name: proto.String(name), Addresses: addresses, Joined: proto.Int64(time.Now().UnixNano()),
+		PeerId: new(string(p)), Name: new(name), Addresses: addresses, Joined: new(time.Now().UnixNano()),
 	}}}
 }
 
@@ -281,7 +279,7 @@ func (l *Leader) readmitLostMembers(ctx context.Context) error {
 			}
 			if at, by := c.Issued(); at.Before(recovered) && by == authority {
 				op := AdmitMember(d.Peer, c.Name, d.Addresses)
-				op.GetAdmitMember().Role = proto.String(c.Role)
+				op.GetAdmitMember().Role = new(c.Role)
 				if s.UsesPools() { // its pool is unknown, and the default pool would give it secrets
 					op.GetAdmitMember().Assignment = &registry.Assignment{Pool: new(pool.Unassigned)}
 				}

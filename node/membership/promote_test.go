@@ -95,7 +95,7 @@ func TestExplainQuorumRole(t *testing.T) {
 	} {
 		status := consensus.Status{Node: "a"}
 		var nodes []elect.Node
-		for _, id := range strings.Split(c.voters+c.standbys+c.others, "") {
+		for id := range strings.SplitSeq(c.voters+c.standbys+c.others, "") {
 			nodes = append(nodes, elect.Node{
 				ID: id, Eligible: true, Voters: 3, Alive: id != "p" || !c.down, Relayed: id == "p" && c.relayed,
 			})

@@ -137,13 +137,13 @@ func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.To
 	}
 	hash, now := identity.HashSecret(token.Secret), time.Now()
 	t := &registry.Token{
-		Id: proto.String(registry.TokenID(hash)), SecretHash: hash, Role: proto.String(o.Role), Created: proto.Int64(now.UnixNano()),
+		Id: new(registry.TokenID(hash)), SecretHash: hash, Role: new(o.Role), Created: new(now.UnixNano()),
 	}
 	if o.Uses > 0 {
-		t.Uses = proto.Uint32(o.Uses)
+		t.Uses = new(o.Uses)
 	}
 	if o.TTL > 0 {
-		t.Expires = proto.Int64(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
+		t.Expires = new(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
 	}
 	if proto.Size(assignment) > 0 {
 		t.Assignment = assignment

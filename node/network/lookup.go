@@ -47,7 +47,7 @@ func (s *lookupServer) serve(ctx context.Context, conn net.Conn, id netmap.NodeI
 	if err := s.leader.limitSelections(context.WithoutCancel(ctx), id, len(entries)); err != nil {
 		return err
 	}
-	return host.WriteFrame(conn, maxUpdate, update{Update: replica.Update{Entries: entries}})
+	return host.WriteFrame(conn, maxUpdate, update{Entries: entries})
 }
 
 func (s *lookupServer) snapshot() *Snapshot {

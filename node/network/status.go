@@ -212,7 +212,7 @@ func (f *Feature) tunnelStatus(ctx context.Context) (diagnose.TunnelStatus, map[
 	for _, p := range t.Peers {
 		links[netmap.NodeID(p.Node)] = diagnose.Link{
 			Path: diagnose.Path(p.Path), Endpoint: p.Endpoint, RoundTrip: diagnose.Milliseconds(p.RoundTrip),
-			Handshake: p.LastHandshake, Traffic: diagnose.Traffic{Sent: p.SentBytes, Received: p.ReceivedBytes},
+			Handshake: p.LastHandshake, Sent: p.SentBytes, Received: p.ReceivedBytes,
 			MTU: p.MTU,
 		}
 	}

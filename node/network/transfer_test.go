@@ -21,7 +21,7 @@ func FuzzTransferDecodesLikeAnOrdinaryFrame(f *testing.F) {
 	f.Add("\"<\x00\xff", "a problem")
 	f.Fuzz(func(t *testing.T, key, problem string) {
 		for _, entries := range []replica.Entries{{key: nil}, {key: json.RawMessage(`{"a":1}`), key + "2": nil}} {
-			u := update{Update: replica.Update{Entries: entries}, Problem: problem}
+			u := update{Entries: entries, Problem: problem}
 			streamed, err := newTransfer(u, maps.All(entries))
 			if err != nil {
 				t.Fatal(err)

@@ -62,7 +62,7 @@ func TestOnlyTasksThatTheLeaderCannotKnowAreKept(t *testing.T) {
 		JobTasks: map[string]*netmap.JobTask{},
 	}
 	for id := range old.Nodes {
-		old.JobTasks[string(id)] = &netmap.JobTask{Backend: netmap.Backend{Node: id}}
+		old.JobTasks[string(id)] = &netmap.JobTask{Node: id}
 	}
 	got := keepUnknownTasks(old, &netmap.Map{
 		Nodes:    map[netmap.NodeID]*netmap.Node{"late": {TasksUnknown: true}, "returned": {}, "renumbered": {TasksUnknown: true}},
@@ -163,7 +163,7 @@ func TestPartialMapKeepsEnoughTasksUnderARestoredLeader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			empty := &netmap.Map{Self: "self"}
-			f := &Follower{FollowerConfig: FollowerConfig{Local: NewLocalMap(empty)}, demand: newDemand(empty)}
+			f := &Follower{Local: NewLocalMap(empty), demand: newDemand(empty)}
 			f.demand.add(time.Now(), test.requested)
 			restoreScenario{allowFrom: test.allowFrom, remote: test.remote, running: restoreNodes}.sendPart(t, f)
 			test.sendPart(t, f)

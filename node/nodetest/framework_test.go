@@ -11,8 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
@@ -111,7 +109,7 @@ func (f *framework) follow(ctx context.Context, d *daemon) {
 }
 
 func (f *framework) subscription() *scheduler.Call {
-	info := &mesos.FrameworkInfo{User: proto.String("nobody"), Name: proto.String("test"), Roles: []string{"*"}, FailoverTimeout: proto.Float64(1e6),
+	info := &mesos.FrameworkInfo{User: new("nobody"), Name: new("test"), Roles: []string{"*"}, FailoverTimeout: new(1e6),
 		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}}
 	if f.aware {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_PARTITION_AWARE.Enum()})
@@ -150,7 +148,7 @@ func (f *framework) use(o *mesos.Offer) {
 		return
 	}
 	call := f.call(scheduler.Call_ACCEPT)
-	call.Accept = &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{o.GetId()}, Filters: &mesos.Filters{RefuseSeconds: proto.Float64(0.5)}}
+	call.Accept = &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{o.GetId()}, Filters: &mesos.Filters{RefuseSeconds: new(0.5)}}
 	one, _ := resource.Parse("cpus:0.7;mem:64")
 	rest, err := resource.FromProto(o.GetResources())
 	if err != nil {

@@ -80,7 +80,7 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 				return m
 			}})
 			fence := h.nodes[0].running().fence
-			late := &protocol.MasterToAgent{Term: proto.Uint64(fence.highest.Load() - 1), Message: &protocol.MasterToAgent_Heartbeat{}}
+			late := &protocol.MasterToAgent{Term: new(fence.highest.Load() - 1), Message: &protocol.MasterToAgent_Heartbeat{}}
 			if err := fence.Receive(late); err != nil {
 				h.truth.violation("a late request was rejected: %v", err)
 			}
@@ -89,7 +89,7 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 			v := h.leader().view().Clone()
 			for _, a := range v.Agents() {
 				v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Offer{Offer: &mesos.Offer{
-					Id: &mesos.OfferID{Value: proto.String("second")}, AgentId: a.GetAgentInfo().GetId(), Resources: append(a.GetTotalResources(), a.GetTotalResources()...),
+					Id: &mesos.OfferID{Value: new("second")}, AgentId: a.GetAgentInfo().GetId(), Resources: append(a.GetTotalResources(), a.GetTotalResources()...),
 				}}})
 			}
 			h.checkBooks(v)
@@ -102,7 +102,7 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 		"I5": func(h *history) { // a task is started twice
 			d := h.nodes[0].running()
 			for _, id := range []isolate.ID{"one", "two"} {
-				if _, err := (faultyDriver{d.driver, d}).Start(d.ctx, isolate.Spec{ID: id, Command: &mesos.CommandInfo{Value: proto.String("twice")}}); err != nil {
+				if _, err := (faultyDriver{d.driver, d}).Start(d.ctx, isolate.Spec{ID: id, Command: &mesos.CommandInfo{Value: new("twice")}}); err != nil {
 					h.truth.violation("start: %v", err)
 				}
 			}
@@ -145,7 +145,7 @@ func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 		h := &history{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), framework: &framework{
 			c: c, random: rand.New(rand.NewPCG(seed, 2)), aware: seed%2 == 0, tasks: map[string]*launched{}, offers: map[string]*mesos.Offer{},
 		}, operator: &operator{c: c, random: rand.New(rand.NewPCG(seed, 3)), answered: map[string]int{}}}
-		h.start(t, c.nodes[0], &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: proto.String("test")}}})
+		h.start(t, c.nodes[0], &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: new("test")}}})
 		for _, n := range c.nodes[1:] {
 			h.start(t, n)
 		}

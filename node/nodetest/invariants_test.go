@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -166,7 +164,7 @@ func (c *cluster) proposeLoop(ctx context.Context) {
 		for _, n := range c.nodes {
 			id := fmt.Sprintf("op%d-%s", i, n.id)
 			if d := n.running(); d != nil {
-				d.quorum.Propose(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: proto.String(id)}}}, func(err error) {
+				d.quorum.Propose(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: new(id)}}}, func(err error) {
 					if err == nil && !d.killed() {
 						c.truth.mu.Lock()
 						defer c.truth.mu.Unlock()

@@ -191,7 +191,7 @@ func (d *daemon) announce() {
 	if s.Role != consensus.Leader {
 		return
 	}
-	l := announcement{Leadership: link.Leadership{Peer: d.id, Term: s.Term}, at: time.Now()}
+	l := announcement{Peer: d.id, Term: s.Term, at: time.Now()}
 	for _, v := range s.Voters {
 		l.voters = append(l.voters, v.ID)
 	}

@@ -46,7 +46,7 @@ func (o *operator) reserve(d *daemon, agent *mesos.AgentID, role string) {
 	o.mu.Unlock()
 	reply, err := d.gateway.OperatorCall(d.ctx, "", &protocol.Operate{Call: &master.Call{Type: master.Call_RESERVE_RESOURCES.Enum(), ReserveResources: &master.Call_ReserveResources{
 		AgentId: agent, Resources: []*mesos.Resource{{
-			Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
+			Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
 			Reservations: []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &role}},
 		}},
 	}}})

@@ -28,8 +28,8 @@ func TestEndpointsListNamesThenLiveNodesAndNoWorker(t *testing.T) {
 	down, up, worker := cloudNode(1, "any", ""), cloudNode(2, "voter", "Two.test"), cloudNode(3, "worker", "cluster.test")
 	down.Alive = false
 	up.Addresses = append(up.Addresses, "/dns/cluster.test/tcp/5055")
-	older := directory.Node{Alive: true, Record: directory.Record{API: "10.0.0.4:6000"}}
-	closed := directory.Node{Alive: true, Record: directory.Record{API: "127.0.0.1:7000"}, Addresses: []string{"/ip4/10.0.0.5/tcp/5055"}}
+	older := directory.Node{Alive: true, API: "10.0.0.4:6000"}
+	closed := directory.Node{Alive: true, API: "127.0.0.1:7000", Addresses: []string{"/ip4/10.0.0.5/tcp/5055"}}
 
 	got := listEndpoints([]directory.Node{down, up, worker, older, closed}, anyNode, []string{"cluster.test"})
 	api := "cluster.test:5050 cluster.test:6000 two.test:5050 203.0.113.2:5050 10.0.0.2:5050 10.0.0.4:6000 203.0.113.1:5050 10.0.0.1:5050"

@@ -19,7 +19,7 @@ func (p *Peers) everyMember(ctx context.Context) []directory.Node {
 	all := p.mesh.Directory().Nodes()
 	for _, m := range p.missing(all) {
 		labels := map[string]string{HostLabel: m.Hostname, AgentLabel: m.AgentID}
-		all = append(all, directory.Node{Peer: m.Peer, Record: directory.Record{Name: cmp.Or(m.Name, string(m.Peer)), Labels: labels}, LastSeen: m.LastSeen})
+		all = append(all, directory.Node{Peer: m.Peer, Name: cmp.Or(m.Name, string(m.Peer)), Labels: labels, LastSeen: m.LastSeen})
 	}
 	slices.SortFunc(all, func(a, b directory.Node) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer)) })
 	return all

@@ -8,7 +8,7 @@ import (
 
 // members reads nodes of the form NAME@LAN:ROLE,FLAG,….
 func members(text string) *Snapshot {
-	s := &Snapshot{Cluster: Cluster{Name: "c", HasDNSName: true}}
+	s := &Snapshot{Name: "c", HasDNSName: true}
 	for node := range strings.FieldsSeq(text) {
 		node, rest, _ := strings.Cut(node, ":")
 		name, lan, _ := strings.Cut(node, "@")

@@ -12,7 +12,7 @@ func TestRejectionIsNotMistakenForLostMachine(t *testing.T) {
 		"on another node":            {Peer: "a", State: "silent", Role: "voter", Rejects: true},
 	} {
 		var f findings
-		if f.checkNodes(&Snapshot{Cluster: Cluster{Nodes: []Node{n}}}); len(f) != 1 || !strings.Contains(f[0].Remedy, want) {
+		if f.checkNodes(&Snapshot{Nodes: []Node{n}}); len(f) != 1 || !strings.Contains(f[0].Remedy, want) {
 			t.Errorf("%+v: got %+v, want the remedy %q", n, f, want)
 		}
 	}

@@ -13,7 +13,7 @@ var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // parse decodes the fields of a snapshot, written with single quotes.
 func parse(t *testing.T, fields string) *Snapshot {
 	t.Helper()
-	s := &Snapshot{Time: start, Cluster: Cluster{Name: "c"}}
+	s := &Snapshot{Time: start, Name: "c"}
 	fields = strings.NewReplacer("'", `"`, "NOW", `"2030-01-01T00:00:00Z"`, "PAST", `"2029-12-01T00:00:00Z"`,
 		"UNIX", fmt.Sprint(start.Unix()), "NODES", `"nodes": [{"peer": "a"}, {"peer": "b", "agent": "B"}]`).Replace(fields)
 	d := json.NewDecoder(strings.NewReader("{" + fields + "}"))

@@ -138,8 +138,8 @@ func TestSameValueAndDryRunChangeNothing(t *testing.T) {
 	s := c.start("a")
 	c.set(s, "/shop/pw", "one")
 	c.uses = []catalog.Use{
-		{Consumer: catalog.Consumer{Service: "/shop/web"}, Kind: catalog.Secret, Name: "/shop/pw", Changes: true},
-		{Consumer: catalog.Consumer{Service: "/shop/other"}, Kind: catalog.Config, Name: "/shop/pw", Changes: true},
+		{Service: "/shop/web", Kind: catalog.Secret, Name: "/shop/pw", Changes: true},
+		{Service: "/shop/other", Kind: catalog.Config, Name: "/shop/pw", Changes: true},
 	}
 	commits, rolls := c.commits, c.rolls
 	if r := c.set(s, "/shop/pw", "one"); r.Changed() || len(r.Restarts) > 0 {
@@ -157,7 +157,7 @@ func TestSameValueAndDryRunChangeNothing(t *testing.T) {
 func TestVersionsInUseAreRetained(t *testing.T) {
 	c := newCluster(t, "a")
 	s := c.start("a")
-	c.uses = []catalog.Use{{Consumer: catalog.Consumer{Job: "shop.report"}, Kind: catalog.Secret, Name: "/shop/pw", Versions: []int{2}}}
+	c.uses = []catalog.Use{{Job: "shop.report", Kind: catalog.Secret, Name: "/shop/pw", Versions: []int{2}}}
 	for n := range 9 {
 		c.set(s, "/shop/pw", fmt.Sprint("value ", n+1))
 	}

@@ -13,7 +13,7 @@ import (
 
 func addAdmin(t *testing.T, s *Store, name string, r TokenRequest) Caller {
 	t.Helper()
-	issued, err := s.Add(t.Context(), AddRequest{Name: name, Grant: acl.Grant{Role: acl.Admin}, TokenRequest: r})
+	issued, err := s.Add(t.Context(), AddRequest{Name: name, Role: acl.Admin, TokenRequest: r})
 	must(t, err)
 	return Caller{name, issued.ID}
 }

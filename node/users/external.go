@@ -218,7 +218,7 @@ func (a all) closeLogin(u User, now time.Time) {
 }
 
 func (u User) removed(now time.Time) User {
-	return User{Name: u.Name, Grant: acl.Grant{Group: u.Group}, Origin: u.Origin, Created: now}
+	return User{Name: u.Name, Group: u.Group, Origin: u.Origin, Created: now}
 }
 
 func (u User) needsAdminReview() bool { return u.Role == acl.Admin || u.WasAdmin }

@@ -12,7 +12,7 @@ import (
 )
 
 func person(name string, role acl.Role) SignIn {
-	return SignIn{Name: name, Grant: acl.Grant{Role: role}, Origin: Origin{"corp", "staff", name}, TTL: time.Hour}
+	return SignIn{Name: name, Role: role, Origin: Origin{"corp", "staff", name}, TTL: time.Hour}
 }
 
 func mustSignIn(t *testing.T, s *Store, r SignIn) IssuedToken {
@@ -53,7 +53,7 @@ func TestExternalUserCannotBecomeLocal(t *testing.T) {
 	}
 	_, err = s.SignIn(t.Context(), person("ops", acl.Admin))
 	wantRejection(t, err, "credentials file")
-	_, err = s.Add(t.Context(), AddRequest{Name: "corp+bob", Grant: acl.Grant{Role: acl.Viewer}})
+	_, err = s.Add(t.Context(), AddRequest{Name: "corp+bob", Role: acl.Viewer})
 	wantRejection(t, err, "name:")
 	_, err = s.CreateToken(t.Context(), ann.User, TokenRequest{})
 	wantRejection(t, err, "only through single sign-on")

@@ -199,7 +199,7 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 		for _, old := range removed[min(len(removed), maxRemoved-1):] {
 			delete(a, old.Name)
 		}
-		if a[name] = (User{Name: name, Grant: acl.Grant{Group: a[name].Group}, Created: now}); s.policy.InFile(name) {
+		if a[name] = (User{Name: name, Group: a[name].Group, Created: now}); s.policy.InFile(name) {
 			delete(a, name)
 		}
 		if len(a.sorted(false)) == 0 { // without users, the names are ordinary principals again

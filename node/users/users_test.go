@@ -43,7 +43,7 @@ func newStore(t testing.TB) (*Store, fakeCluster) {
 func add(t *testing.T, s *Store, name string, ttl time.Duration) IssuedToken {
 	t.Helper()
 	issued, err := s.Add(t.Context(), AddRequest{
-		Name: name, Grant: acl.Grant{Role: acl.Deployer}, TokenRequest: TokenRequest{TTLSeconds: ttl.Seconds()},
+		Name: name, Role: acl.Deployer, TTLSeconds: ttl.Seconds(),
 	})
 	must(t, err)
 	return issued

@@ -198,7 +198,7 @@ func TestVolumeWithoutALineageIsNoSeed(t *testing.T) {
 	n := newTestNode(t)
 	n.cfg.Agent = agentWithoutLineages{n}
 	seeds := []wire.Volume{{ID: "old", Path: "data"}}
-	c := &call{Request: wire.Request{Volumes: seeds, Seeds: seeds, Lineages: []string{""}}}
+	c := &call{Volumes: seeds, Seeds: seeds, Lineages: []string{""}}
 	if seed, err := n.openSeed(c, 0); seed != nil || err != nil {
 		t.Errorf("got the seed %v and the error %v", seed, err)
 	}

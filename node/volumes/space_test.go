@@ -97,7 +97,7 @@ func TestRestoreStopsAtTheDiskReserve(t *testing.T) {
 	n := newCrampedNode(t)
 	content, err := os.ReadFile(n.backUp("old").Location)
 	check(t, err)
-	c := &call{Request: wire.Request{Volumes: []wire.Volume{{ID: "new", Path: "data"}}}}
+	c := &call{Volumes: []wire.Volume{{ID: "new", Path: "data"}}}
 	check(t, n.openVolumes(c))
 	defer closeAll(c.roots)
 	fillDisk := writerFunc(func(p []byte) (int, error) { return len(p), n.fill("volumes/other", 2<<10) })

@@ -159,7 +159,7 @@ func TestOversizedBackupIsRejectedBeforeItsExtraction(t *testing.T) {
 	content, err := os.ReadFile(n.backUp("old").Location)
 	check(t, err)
 	extract := func(prepare func(*volume.Volume)) error {
-		c := &call{Request: wire.Request{Volumes: []wire.Volume{{ID: "new", Path: "data"}}}}
+		c := &call{Volumes: []wire.Volume{{ID: "new", Path: "data"}}}
 		check(t, n.openVolumes(c))
 		defer closeAll(c.roots)
 		prepare(&c.volumes[0])

@@ -73,7 +73,7 @@ func attributesOf(text string) []*mesos.Attribute {
 	var out []*mesos.Attribute
 	for _, one := range list(text) {
 		name, value, _ := strings.Cut(one, ":")
-		a := &mesos.Attribute{Name: proto.String(name), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: proto.String(value)}}
+		a := &mesos.Attribute{Name: new(name), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new(value)}}
 		if strings.HasPrefix(value, "#") {
 			a.Type, a.Text, a.Scalar = mesos.Value_SCALAR.Enum(), nil, &mesos.Value_Scalar{Value: proto.Float64(1)}
 		}

@@ -91,9 +91,9 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 		refuse := time.Duration(len(offers)-i) * time.Minute
 		a.RecoverResources(now, o.Framework, o.Agent, o.Resources, &refuse)
 	}
-	for i := len(offers) - 1; i >= 0; i-- {
+	for _, offer := range slices.Backward(offers) {
 		now = now.Add(time.Minute)
-		if got := a.Allocate(now); len(got) != 1 || got[0].Agent != offers[i].Agent {
+		if got := a.Allocate(now); len(got) != 1 || got[0].Agent != offer.Agent {
 			t.Fatalf("filters did not expire in order: %v", got)
 		}
 	}

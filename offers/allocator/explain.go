@@ -64,7 +64,7 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 	}
 	defer c.role.saveQuotaFlags()()
 	e := explainer{
-		run: run{Allocator: a}, client: c, at: max(a.now, moment(now.Sub(a.origin))),
+		Allocator: a, client: c, at: max(a.now, moment(now.Sub(a.origin))),
 		findings: map[cause]*Finding{}, holders: map[*client]*Holder{},
 	}
 	agents := a.list

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"muster/offers/constraints"
@@ -67,7 +66,7 @@ var onHostOne = func() *constraints.Expression {
 		Selector: &scheduler.AttributeConstraint_Selector{Selector: &scheduler.AttributeConstraint_Selector_PseudoattributeType_{
 			PseudoattributeType: scheduler.AttributeConstraint_Selector_HOSTNAME}},
 		Predicate: &scheduler.AttributeConstraint_Predicate{Predicate: &scheduler.AttributeConstraint_Predicate_TextEquals_{
-			TextEquals: &scheduler.AttributeConstraint_Predicate_TextEquals{Value: proto.String("one")}}},
+			TextEquals: &scheduler.AttributeConstraint_Predicate_TextEquals{Value: new("one")}}},
 	}
 	compiled, err := constraints.Compile(constraints.PatternLimits{}, &scheduler.OfferConstraints{
 		RoleConstraints: map[string]*scheduler.OfferConstraints_RoleConstraints{"a": {

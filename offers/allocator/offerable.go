@@ -1,6 +1,8 @@
 package allocator
 
 import (
+	"slices"
+
 	"muster/offers/capability"
 	"muster/offers/resource"
 )
@@ -163,10 +165,5 @@ func (a *Allocator) minimum(c *client) []resource.Quantities {
 
 // reaches reports whether q meets at least one of the minimum offer sizes.
 func reaches(q resource.Quantities, minimum []resource.Quantities) bool {
-	for i := range minimum {
-		if q.Contains(minimum[i]) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(minimum, q.Contains)
 }

@@ -43,10 +43,10 @@ func text(name, value string) *mesos.Attribute {
 // and pseudo-attributes.
 // Mesos: src/tests/master/offer_constraints_filter_tests.cpp.
 func TestPredicates(t *testing.T) {
-	number := &mesos.Attribute{Name: proto.String("n"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}
+	number := &mesos.Attribute{Name: new("n"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}
 	plain := &Agent{Hostname: "h1.x", Attributes: []*mesos.Attribute{text("rack", "r1"), text("rack", "r2"), number, text("empty", "")}}
 	placed := &Agent{Hostname: "h1.x", Domain: &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
-		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: proto.String("west")}, Zone: &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: proto.String("a")},
+		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: new("west")}, Zone: &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: new("a")},
 	}}}
 	for _, test := range []struct {
 		agent                  *Agent

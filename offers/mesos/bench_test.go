@@ -15,22 +15,22 @@ func offers(n int) *scheduler.Event {
 	event := &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{}}
 	scalar := func(name string, value float64) *mesos.Resource {
 		return &mesos.Resource{
-			Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(value)},
-			Role: proto.String("*"), AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("web")},
+			Name: new(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(value)},
+			Role: new("*"), AllocationInfo: &mesos.Resource_AllocationInfo{Role: new("web")},
 		}
 	}
 	for i := range n {
 		id := fmt.Sprintf("6b3a1f60-5b0c-4f2e-9f4c-0d9b6a1d7c11-%d", i)
 		host := fmt.Sprintf("node%d.example.org", i)
 		event.Offers.Offers = append(event.Offers.Offers, &mesos.Offer{
-			Id: &mesos.OfferID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: proto.String("6b3a1f60-5b0c-4f2e-9f4c-0d9b6a1d7c11-0000")},
+			Id: &mesos.OfferID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: new("6b3a1f60-5b0c-4f2e-9f4c-0d9b6a1d7c11-0000")},
 			AgentId: &mesos.AgentID{Value: &id}, Hostname: &host,
-			Url: &mesos.URL{Scheme: proto.String("http"), Path: proto.String("/slave(1)"),
-				Address: &mesos.Address{Hostname: &host, Ip: proto.String("10.0.0.1"), Port: proto.Int32(5051)}},
-			AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("web")},
-			Attributes:     []*mesos.Attribute{{Name: proto.String("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: proto.String("r1")}}},
+			Url: &mesos.URL{Scheme: new("http"), Path: new("/slave(1)"),
+				Address: &mesos.Address{Hostname: &host, Ip: new("10.0.0.1"), Port: proto.Int32(5051)}},
+			AllocationInfo: &mesos.Resource_AllocationInfo{Role: new("web")},
+			Attributes:     []*mesos.Attribute{{Name: new("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("r1")}}},
 			Resources: []*mesos.Resource{scalar("cpus", 7.5), scalar("mem", 30720), scalar("disk", 102400.125), {
-				Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(),
+				Name: new("ports"), Type: mesos.Value_RANGES.Enum(),
 				Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: proto.Uint64(31000), End: proto.Uint64(32000)}}},
 			}},
 		})

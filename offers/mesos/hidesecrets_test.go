@@ -12,11 +12,11 @@ func TestToldRemovesSecretValues(t *testing.T) {
 		return &Secret{Type: Secret_VALUE.Enum(), Value: &Secret_Value{Data: []byte("s3cret")}}
 	}
 	image := func() *Image {
-		return &Image{Type: Image_DOCKER.Enum(), Docker: &Image_Docker{Name: proto.String("x"), Config: secret()}}
+		return &Image{Type: Image_DOCKER.Enum(), Docker: &Image_Docker{Name: new("x"), Config: secret()}}
 	}
 	c := &ContainerInfo{Type: ContainerInfo_MESOS.Enum(), Mesos: &ContainerInfo_MesosInfo{Image: image()}, Volumes: []*Volume{
-		{Mode: Volume_RO.Enum(), ContainerPath: proto.String("a"), Image: image()},
-		{Mode: Volume_RO.Enum(), ContainerPath: proto.String("b"), Source: &Volume_Source{Type: Volume_Source_SECRET.Enum(), Secret: secret()}},
+		{Mode: Volume_RO.Enum(), ContainerPath: new("a"), Image: image()},
+		{Mode: Volume_RO.Enum(), ContainerPath: new("b"), Source: &Volume_Source{Type: Volume_Source_SECRET.Enum(), Secret: secret()}},
 	}}
 	before := proto.CloneOf(c)
 	reported, err := MarshalJSON(c.Told())
@@ -26,10 +26,10 @@ func TestToldRemovesSecretValues(t *testing.T) {
 	if !proto.Equal(c, before) {
 		t.Errorf("changed: %v", c)
 	}
-	command := &CommandInfo{Value: proto.String("x"), Environment: &Environment{Variables: []*Environment_Variable{
-		{Name: proto.String("A"), Type: Environment_Variable_SECRET.Enum(), Secret: secret()}, {Name: proto.String("B"), Value: proto.String("plain")},
+	command := &CommandInfo{Value: new("x"), Environment: &Environment{Variables: []*Environment_Variable{
+		{Name: new("A"), Type: Environment_Variable_SECRET.Enum(), Secret: secret()}, {Name: new("B"), Value: new("plain")},
 	}}}
-	executor := &ExecutorInfo{ExecutorId: &ExecutorID{Value: proto.String("e")}, Command: command, Container: c}
+	executor := &ExecutorInfo{ExecutorId: &ExecutorID{Value: new("e")}, Command: command, Container: c}
 	health := &HealthCheck{Type: HealthCheck_COMMAND.Enum(), Command: command}
 	for _, m := range []struct{ all, told proto.Message }{{executor, executor.Told()}, {health, health.Told()}} {
 		reported, err := MarshalJSON(m.told)

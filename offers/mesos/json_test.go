@@ -25,15 +25,15 @@ func TestMarshalJSONMatchesMesos(t *testing.T) {
 		want    string
 	}{
 		"explicit defaults of unset fields, but no deprecated ones": {
-			&mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n")},
+			&mesos.FrameworkInfo{User: new("u"), Name: new("n")},
 			`{"user":"u","name":"n","failover_timeout":0.0,"checkpoint":false}`,
 		},
 		"a deprecated field that is set": {
-			&mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), Role: proto.String("*")},
+			&mesos.FrameworkInfo{User: new("u"), Name: new("n"), Role: new("*")},
 			`{"user":"u","name":"n","failover_timeout":0.0,"checkpoint":false,"role":"*"}`,
 		},
 		"the default of a required field": {
-			&mesos.MasterInfo{Id: proto.String("m"), Ip: proto.Uint32(1)},
+			&mesos.MasterInfo{Id: new("m"), Ip: proto.Uint32(1)},
 			`{"id":"m","ip":1,"port":5050}`,
 		},
 		"a default enum": {&mesos.NetworkInfo_IPAddress{}, `{"protocol":"IPv4"}`},
@@ -41,10 +41,10 @@ func TestMarshalJSONMatchesMesos(t *testing.T) {
 			&mesos.Filters{RefuseSeconds: proto.Float64(5)}, `{"refuse_seconds":5.0}`,
 		},
 		"doubles in the shortest form": {
-			&mesos.Filters{RefuseSeconds: proto.Float64(0.1)}, `{"refuse_seconds":0.1}`,
+			&mesos.Filters{RefuseSeconds: new(0.1)}, `{"refuse_seconds":0.1}`,
 		},
-		"huge doubles": {&mesos.Filters{RefuseSeconds: proto.Float64(1e300)}, `{"refuse_seconds":1e+300}`},
-		"infinity":     {&mesos.Value_Scalar{Value: proto.Float64(math.Inf(1))}, `{"value":"Infinity"}`},
+		"huge doubles": {&mesos.Filters{RefuseSeconds: new(1e300)}, `{"refuse_seconds":1e+300}`},
+		"infinity":     {&mesos.Value_Scalar{Value: new(math.Inf(1))}, `{"value":"Infinity"}`},
 		"64-bit integers as numbers": {
 			&mesos.Value_Range{Begin: proto.Uint64(0), End: proto.Uint64(math.MaxUint64)},
 			`{"begin":0,"end":18446744073709551615}`,
@@ -52,7 +52,7 @@ func TestMarshalJSONMatchesMesos(t *testing.T) {
 		"negative integers": {&mesos.TimeInfo{Nanoseconds: proto.Int64(math.MinInt64)}, `{"nanoseconds":-9223372036854775808}`},
 		"bytes as base64":   {&mesos.UUID{Value: []byte{0xfb, 0xff, 0}}, `{"value":"+/8A"}`},
 		"enums by name": {
-			&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: proto.String("t")}, State: mesos.TaskState_TASK_RUNNING.Enum()},
+			&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState_TASK_RUNNING.Enum()},
 			`{"task_id":{"value":"t"},"state":"TASK_RUNNING"}`,
 		},
 		"no unnamed enum":  {&mesos.DrainInfo{State: mesos.DrainState(99).Enum()}, `{}`},
@@ -61,7 +61,7 @@ func TestMarshalJSONMatchesMesos(t *testing.T) {
 		"a nil in a list":  {&mesos.Labels{Labels: []*mesos.Label{nil}}, `{"labels":[{}]}`},
 		"names as in Java": {&mesos.IpStatistics{DefaultTTL: proto.Int64(1)}, `{"DefaultTTL":1}`},
 		"maps in the order of keys": {
-			&quota.QuotaConfig{Role: proto.String("r"), Limits: map[string]*mesos.Value_Scalar{
+			&quota.QuotaConfig{Role: new("r"), Limits: map[string]*mesos.Value_Scalar{
 				"mem": {Value: proto.Float64(2)}, "cpus": {Value: proto.Float64(1)}}},
 			`{"role":"r","limits":{"cpus":{"value":1.0},"mem":{"value":2.0}}}`,
 		},
@@ -78,10 +78,10 @@ func TestMarshalJSONMatchesMesos(t *testing.T) {
 			`{"max_grace_period":{"seconds":600},"mark_gone":false}`,
 		},
 		"no raw line break of any kind": {
-			&mesos.Label{Key: proto.String("\n\r\u2028\u0085\x00\x7f\"\\/<é")},
+			&mesos.Label{Key: new("\n\r\u2028\u0085\x00\x7f\"\\/<é")},
 			`{"key":"\n\r\u2028\u0085\u0000\u007f\"\\/<é"}`,
 		},
-		"bytes that are not text": {&mesos.Label{Key: proto.String("a\xffb")}, "{\"key\":\"a\uFFFDb\"}"},
+		"bytes that are not text": {&mesos.Label{Key: new("a\xffb")}, "{\"key\":\"a\uFFFDb\"}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := mesos.MarshalJSON(c.message)
@@ -100,12 +100,12 @@ func TestUnmarshalJSONIsAsLenientAsMesos(t *testing.T) {
 		"null":                         {`{"refuse_seconds":null}`, &mesos.Filters{}},
 		"unknown fields of any kind":   {`{"a":{"b":[1,"}",{}]},"refuse_seconds":1,"c":"\"]"}`, &mesos.Filters{RefuseSeconds: proto.Float64(1)}},
 		"white space":                  {" {\n\t\"refuse_seconds\" :\r1 } ", &mesos.Filters{RefuseSeconds: proto.Float64(1)}},
-		"a quoted number":              {`{"refuse_seconds":"1.5"}`, &mesos.Filters{RefuseSeconds: proto.Float64(1.5)}},
-		"infinity":                     {`{"refuse_seconds":"-Infinity"}`, &mesos.Filters{RefuseSeconds: proto.Float64(math.Inf(-1))}},
+		"a quoted number":              {`{"refuse_seconds":"1.5"}`, &mesos.Filters{RefuseSeconds: new(1.5)}},
+		"infinity":                     {`{"refuse_seconds":"-Infinity"}`, &mesos.Filters{RefuseSeconds: new(math.Inf(-1))}},
 		"a quoted integer":             {`{"nanoseconds":"9223372036854775807"}`, &mesos.TimeInfo{Nanoseconds: proto.Int64(math.MaxInt64)}},
 		"an integer as decimal":        {`{"nanoseconds":1.5e9}`, &mesos.TimeInfo{Nanoseconds: proto.Int64(1500000000)}},
 		"an integer with a fraction":   {`{"nanoseconds":1.5}`, &mesos.TimeInfo{Nanoseconds: proto.Int64(1)}},
-		"a quoted boolean":             {`{"mark_gone":"true"}`, &mesos.DrainConfig{MarkGone: proto.Bool(true)}},
+		"a quoted boolean":             {`{"mark_gone":"true"}`, &mesos.DrainConfig{MarkGone: new(true)}},
 		"an unknown optional enum":     {`{"type":"FOO"}`, &scheduler.Call{}},
 		"an unknown enum in a list":    {`{"capabilities":["FOO","CHOWN"]}`, &mesos.CapabilityInfo{Capabilities: []mesos.CapabilityInfo_Capability{mesos.CapabilityInfo_CHOWN}}},
 		"one value for a list":         {`{"roles":"a"}`, &scheduler.Call_Revive{Roles: []string{"a"}}},
@@ -115,7 +115,7 @@ func TestUnmarshalJSONIsAsLenientAsMesos(t *testing.T) {
 		"the last of equal names":      {`{"roles":["a"],"roles":["b"]}`, &scheduler.Call_Revive{Roles: []string{"b"}}},
 		"bytes":                        {`{"value":"+/8A"}`, &mesos.UUID{Value: []byte{0xfb, 0xff, 0}}},
 		"empty bytes":                  {`{"value":""}`, &mesos.UUID{Value: []byte{}}},
-		"a map":                        {`{"role":"r","limits":{"cpus":{"value":1},"mem":null}}`, &quota.QuotaConfig{Role: proto.String("r"), Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(1)}}}},
+		"a map":                        {`{"role":"r","limits":{"cpus":{"value":1},"mem":null}}`, &quota.QuotaConfig{Role: new("r"), Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(1)}}}},
 		"a oneof":                      {`{"pseudoattribute_type":"ZONE"}`, &scheduler.AttributeConstraint_Selector{Selector: &scheduler.AttributeConstraint_Selector_PseudoattributeType_{PseudoattributeType: 3}}},
 		"an unknown enum of a oneof":   {`{"pseudoattribute_type":"FOO"}`, &scheduler.AttributeConstraint_Selector{}},
 		"a message of a oneof":         {`{"exists":{}}`, &scheduler.AttributeConstraint_Predicate{Predicate: &scheduler.AttributeConstraint_Predicate_Exists_{Exists: &scheduler.AttributeConstraint_Predicate_Exists{}}}},
@@ -137,7 +137,7 @@ func TestUnmarshalJSONIsAsLenientAsMesos(t *testing.T) {
 
 func drain(seconds int64, nanos int32) *master.Call_DrainAgent {
 	return &master.Call_DrainAgent{
-		AgentId:        &mesos.AgentID{Value: proto.String("a")},
+		AgentId:        &mesos.AgentID{Value: new("a")},
 		MaxGracePeriod: &durationpb.Duration{Seconds: seconds, Nanos: nanos},
 	}
 }
@@ -202,9 +202,9 @@ func TestSyntaxErrorsAreDistinguishable(t *testing.T) {
 }
 
 func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
-	deep := &mesos.ContainerID{Value: proto.String("a")}
+	deep := &mesos.ContainerID{Value: new("a")}
 	for range 150 {
-		deep = &mesos.ContainerID{Value: proto.String("a"), Parent: deep}
+		deep = &mesos.ContainerID{Value: new("a"), Parent: deep}
 	}
 	b, err := proto.Marshal(deep)
 	if err != nil {
@@ -218,7 +218,7 @@ func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 		t.Errorf("empty: %v", err)
 	}
 	// A required enum field counts as missing if its number is not defined in the enum.
-	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: proto.String("t")}, State: mesos.TaskState(77).Enum()}
+	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: new("t")}, State: mesos.TaskState(77).Enum()}
 	if err := mesos.CheckRequired(status); err == nil || err.Error() != "Missing required fields: state" {
 		t.Errorf("unknown value of a required enum: unexpected result %v", err)
 	}

@@ -48,8 +48,7 @@ func UnmarshalJSON(b []byte, m proto.Message) error { return unmarshal(b, m, fal
 func UnmarshalField(b []byte, name string, m proto.Message) error {
 	before := `{"` + name + `":`
 	err := UnmarshalJSON(slices.Concat([]byte(before), b, []byte("}")), m)
-	var syntax *SyntaxError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*SyntaxError](err); ok {
 		syntax.Offset = min(max(syntax.Offset-int64(len(before)), 0), int64(len(b)))
 	}
 	return err
@@ -89,8 +88,7 @@ func checkSyntax(b []byte) error {
 	}
 	var raw json.RawMessage
 	err := json.Unmarshal(b, &raw)
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return &SyntaxError{Offset: syntax.Offset, Problem: syntax.Error()}
 	}
 	return &SyntaxError{Problem: fmt.Sprintf("invalid JSON: %v", err)}

@@ -1,7 +1,5 @@
 package mesos
 
-import "google.golang.org/protobuf/proto"
-
 // secondCheckLabel is the key of a task status label that carries the result of the task's second check
 // (CheckInfo.second). The value is a CheckStatusInfo in JSON. A label is used instead of a new field because some
 // clients reject statuses with fields that Mesos does not define.
@@ -13,7 +11,7 @@ func (s *TaskStatus) SetSecondCheck(result *CheckStatusInfo) {
 	if err != nil {
 		panic(err) // cannot happen: a CheckStatusInfo has neither required fields nor strings
 	}
-	label := &Label{Key: proto.String(secondCheckLabel), Value: proto.String(string(text))}
+	label := &Label{Key: new(secondCheckLabel), Value: new(string(text))}
 	s.Labels = &Labels{Labels: append(s.GetLabels().GetLabels(), label)}
 }
 

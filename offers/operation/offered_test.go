@@ -20,11 +20,11 @@ func parse(t *testing.T, text string) resource.Set {
 
 func volume(mb float64) *mesos.Resource {
 	return &mesos.Resource{
-		Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(mb)},
-		Reservations: []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("a")}},
+		Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(mb)},
+		Reservations: []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("a")}},
 		Disk: &mesos.Resource_DiskInfo{
-			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: proto.String("v")},
-			Volume:      &mesos.Volume{ContainerPath: proto.String("v"), Mode: mesos.Volume_RW.Enum()},
+			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("v")},
+			Volume:      &mesos.Volume{ContainerPath: new("v"), Mode: mesos.Volume_RW.Enum()},
 		},
 	}
 }

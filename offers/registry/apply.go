@@ -3,8 +3,6 @@ package registry
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/acl"
 	"muster/offers/lib/recent"
 )
@@ -166,7 +164,7 @@ func (s *State) markAgentUnreachable(o *MarkAgentUnreachable) error {
 		return fmt.Errorf("mark agent unreachable %s: the unreachable status %w", id, ErrExists)
 	}
 	next := copyAgent(a)
-	next.Status, next.Since = Agent_UNREACHABLE.Enum(), proto.Int64(o.GetTime())
+	next.Status, next.Since = Agent_UNREACHABLE.Enum(), new(o.GetTime())
 	s.setAgent(id, next)
 	s.prune()
 	return nil
@@ -179,7 +177,7 @@ func (s *State) markAgentGone(o *MarkAgentGone) error {
 		return err
 	}
 	s.setAgent(id, &Agent{
-		Info: a.Info, Status: Agent_GONE.Enum(), Since: proto.Int64(o.GetTime()), PeerId: a.PeerId, Incarnation: a.Incarnation,
+		Info: a.Info, Status: Agent_GONE.Enum(), Since: new(o.GetTime()), PeerId: a.PeerId, Incarnation: a.Incarnation,
 	})
 	s.prune()
 	return nil
@@ -241,7 +239,7 @@ func (s *State) updateFramework(o *UpdateFramework) error {
 
 func (s *State) frameworkDisconnected(o *FrameworkDisconnected) error {
 	return s.changeFramework("framework disconnected", o.GetFrameworkId().GetValue(), func(f *Framework) {
-		f.Deadline, f.Extended = proto.Int64(o.GetDeadline()), o.Extended
+		f.Deadline, f.Extended = new(o.GetDeadline()), o.Extended
 		if o.MissedSessionId != nil {
 			f.MissedSessionId = o.MissedSessionId
 		}

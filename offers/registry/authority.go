@@ -66,7 +66,7 @@ func (s *State) issueAnew(o *IssueAnew) error {
 		return missing("issue anew", "mandate")
 	}
 	next := proto.CloneOf(r)
-	next.Issued = proto.Int64(o.GetTime())
+	next.Issued = new(o.GetTime())
 	s.rotation = next
 	if s.recovery != nil {
 		recovery := proto.CloneOf(s.recovery)
@@ -85,7 +85,7 @@ func (s *State) shortenOverlap(o *ShortenOverlap) error {
 		return fmt.Errorf("shorten overlap: %w: overlap is not between 0 and %d", ErrInvalid, r.GetOverlap())
 	}
 	next := proto.CloneOf(r)
-	next.Overlap = proto.Int64(o.GetOverlap())
+	next.Overlap = new(o.GetOverlap())
 	s.rotation = next
 	return nil
 }

@@ -3,8 +3,6 @@ package registry
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -38,9 +36,9 @@ func (a *Agent) deactivate(byNode bool) {
 	if !byNode {
 		a.DeactivatedByNode = nil
 	} else if !a.GetDeactivated() {
-		a.DeactivatedByNode = proto.Bool(true)
+		a.DeactivatedByNode = new(true)
 	}
-	a.Deactivated = proto.Bool(true)
+	a.Deactivated = new(true)
 }
 
 // drainAgent starts draining an agent. If the agent is already draining or drained, the drain restarts.
@@ -56,7 +54,7 @@ func (s *State) drainAgent(o *DrainAgent) error {
 		}
 		a.deactivate(o.GetByNode())
 		a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: config}
-		a.DrainStart = proto.Int64(o.GetTime())
+		a.DrainStart = new(o.GetTime())
 		return nil
 	})
 }

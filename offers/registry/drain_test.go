@@ -10,7 +10,7 @@ import (
 
 func drain(a string, gone bool) *Op {
 	return &Op{Op: &Op_DrainAgent{&DrainAgent{AgentId: id(a), Time: proto.Int64(7), Config: &mesos.DrainConfig{
-		MaxGracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(3)}, MarkGone: proto.Bool(gone)}}}}
+		MaxGracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(3)}, MarkGone: new(gone)}}}}
 }
 func drained(a string) *Op {
 	return &Op{Op: &Op_MarkAgentDrained{&MarkAgentDrained{AgentId: id(a)}}}

@@ -15,17 +15,17 @@ func machine(text string) *mesos.MachineID {
 	host, ip, _ := strings.Cut(text, "/")
 	id := &mesos.MachineID{}
 	if host != "" {
-		id.Hostname = proto.String(host)
+		id.Hostname = new(host)
 	}
 	if ip != "" {
-		id.Ip = proto.String(ip)
+		id.Ip = new(ip)
 	}
 	return id
 }
 
 func machines(list string) []*mesos.MachineID {
 	var out []*mesos.MachineID
-	for _, text := range strings.Fields(list) {
+	for text := range strings.FieldsSeq(list) {
 		out = append(out, machine(text))
 	}
 	return out
@@ -36,7 +36,7 @@ func schedule(windows ...string) *Op {
 	s := &maintenance.Schedule{}
 	for i, list := range windows {
 		s.Windows = append(s.Windows, &maintenance.Window{MachineIds: machines(list), Unavailability: &mesos.Unavailability{
-			Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(int64(i))}}})
+			Start: &mesos.TimeInfo{Nanoseconds: new(int64(i))}}})
 	}
 	return &Op{Op: &Op_UpdateMaintenanceSchedule{&UpdateMaintenanceSchedule{Schedule: s}}}
 }

@@ -11,7 +11,7 @@ import (
 
 func addToken(hash byte, change func(*Token)) *Op {
 	h := bytes.Repeat([]byte{hash}, 32)
-	t := &Token{Id: proto.String(TokenID(h)), SecretHash: h, Role: proto.String(RoleWorker), Created: proto.Int64(100)}
+	t := &Token{Id: new(TokenID(h)), SecretHash: h, Role: new(RoleWorker), Created: proto.Int64(100)}
 	if change != nil {
 		change(t)
 	}
@@ -24,7 +24,7 @@ func expires(at int64) func(*Token) { return func(t *Token) { t.Expires = &at } 
 func revoke(id string) *Op { return &Op{Op: &Op_RevokeToken{&RevokeToken{Id: &id}}} }
 
 func admitWith(peer, token string) *Op {
-	return &Op{Op: &Op_AdmitMember{&AdmitMember{PeerId: &peer, Name: proto.String("n"), TokenId: &token, Role: proto.String(RoleWorker)}}}
+	return &Op{Op: &Op_AdmitMember{&AdmitMember{PeerId: &peer, Name: new("n"), TokenId: &token, Role: new(RoleWorker)}}}
 }
 
 const founding, first = "03", "07070707" // IDs of the tokens from initCluster and addToken(7)
@@ -35,8 +35,8 @@ func TestTokenUseLimitsAndRevocation(t *testing.T) {
 		{"a token is created", []*Op{begin}, addToken(7, nil), nil},
 		{"a token cannot be created twice", []*Op{begin, addToken(7, nil)}, addToken(7, nil), ErrExists},
 		{"a token needs a hash", []*Op{begin}, addToken(7, func(t *Token) { t.SecretHash = nil }), ErrInvalid},
-		{"a token's ID must match its hash", []*Op{begin}, addToken(7, func(t *Token) { t.Id = proto.String("x") }), ErrInvalid},
-		{"a token needs a role", []*Op{begin}, addToken(7, func(t *Token) { t.Role = proto.String("king") }), ErrInvalid},
+		{"a token's ID must match its hash", []*Op{begin}, addToken(7, func(t *Token) { t.Id = new("x") }), ErrInvalid},
+		{"a token needs a role", []*Op{begin}, addToken(7, func(t *Token) { t.Role = new("king") }), ErrInvalid},
 		{"a node joins with a token", []*Op{begin, addToken(7, nil)}, admitWith("p", first), nil},
 		{"a node joins with the founding token", []*Op{begin}, admitWith("p", founding), nil},
 		{"an unknown token is rejected", []*Op{begin}, admitWith("p", first), ErrUnknown},
@@ -141,7 +141,7 @@ func TestTokensAreBounded(t *testing.T) {
 	}
 	for i := range MaxTokens + 1 {
 		h := []byte{byte(i >> 8), byte(i), 1, 1, 1}
-		err := s.Apply(&Op{Op: &Op_AddToken{&AddToken{Token: &Token{Id: proto.String(TokenID(h)), SecretHash: h, Role: proto.String(RoleAny)}}}})
+		err := s.Apply(&Op{Op: &Op_AddToken{&AddToken{Token: &Token{Id: new(TokenID(h)), SecretHash: h, Role: new(RoleAny)}}}})
 		if full := i == MaxTokens; full != errors.Is(err, ErrInvalid) {
 			t.Fatalf("token %d: %v", i, err)
 		}

@@ -21,34 +21,34 @@ import (
 var update = flag.Bool("update", false, "write missing golden files")
 
 func agentInfo(id, host string) *mesos.AgentInfo {
-	return &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String(id)}, Hostname: proto.String(host)}
+	return &mesos.AgentInfo{Id: &mesos.AgentID{Value: new(id)}, Hostname: new(host)}
 }
 
 func frameworkInfo(id, name string) *mesos.FrameworkInfo {
-	return &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: proto.String(id)}, User: proto.String("u"), Name: proto.String(name)}
+	return &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new(id)}, User: new("u"), Name: new(name)}
 }
 
-func id(s string) *mesos.AgentID      { return &mesos.AgentID{Value: proto.String(s)} }
-func fid(s string) *mesos.FrameworkID { return &mesos.FrameworkID{Value: proto.String(s)} }
+func id(s string) *mesos.AgentID      { return &mesos.AgentID{Value: new(s)} }
+func fid(s string) *mesos.FrameworkID { return &mesos.FrameworkID{Value: new(s)} }
 
 func initCluster(c string) *Op {
-	return &Op{Op: &Op_InitCluster{&InitCluster{ClusterId: proto.String(c), Name: proto.String("n"),
+	return &Op{Op: &Op_InitCluster{&InitCluster{ClusterId: new(c), Name: new("n"),
 		CaCertificate: []byte{1}, CaKey: []byte{2}, JoinSecretHash: []byte{3}}}}
 }
 func admitMember(p, name string) *Op {
-	return &Op{Op: &Op_AdmitMember{&AdmitMember{PeerId: proto.String(p), Name: proto.String(name), Addresses: []string{"a"}, Joined: proto.Int64(5)}}}
+	return &Op{Op: &Op_AdmitMember{&AdmitMember{PeerId: new(p), Name: new(name), Addresses: []string{"a"}, Joined: proto.Int64(5)}}}
 }
 func removeMember(p string) *Op {
-	return &Op{Op: &Op_RemoveMember{&RemoveMember{PeerId: proto.String(p)}}}
+	return &Op{Op: &Op_RemoveMember{&RemoveMember{PeerId: new(p)}}}
 }
 func admitAgent(a string) *Op {
-	return &Op{Op: &Op_AdmitAgent{&AdmitAgent{Agent: agentInfo(a, "h"), PeerId: proto.String("p"), Incarnation: proto.String("i")}}}
+	return &Op{Op: &Op_AdmitAgent{&AdmitAgent{Agent: agentInfo(a, "h"), PeerId: new("p"), Incarnation: new("i")}}}
 }
 func unreachable(a string, t int64) *Op {
-	return &Op{Op: &Op_MarkAgentUnreachable{&MarkAgentUnreachable{AgentId: id(a), Time: proto.Int64(t)}}}
+	return &Op{Op: &Op_MarkAgentUnreachable{&MarkAgentUnreachable{AgentId: id(a), Time: new(t)}}}
 }
 func reachable(a string) *Op {
-	return &Op{Op: &Op_MarkAgentReachable{&MarkAgentReachable{Agent: agentInfo(a, "back"), PeerId: proto.String("q")}}}
+	return &Op{Op: &Op_MarkAgentReachable{&MarkAgentReachable{Agent: agentInfo(a, "back"), PeerId: new("q")}}}
 }
 func gone(a string) *Op {
 	return &Op{Op: &Op_MarkAgentGone{&MarkAgentGone{AgentId: id(a), Time: proto.Int64(9)}}}
@@ -58,7 +58,7 @@ func updateAgent(a string) *Op {
 	return &Op{Op: &Op_UpdateAgent{&UpdateAgent{Agent: agentInfo(a, "new")}}}
 }
 func admitFramework(f string) *Op {
-	return &Op{Op: &Op_AdmitFramework{&AdmitFramework{Framework: frameworkInfo(f, "f"), Principal: proto.String("p"), SessionId: proto.String("s")}}}
+	return &Op{Op: &Op_AdmitFramework{&AdmitFramework{Framework: frameworkInfo(f, "f"), Principal: new("p"), SessionId: new("s")}}}
 }
 func updateFramework(f string) *Op {
 	return &Op{Op: &Op_UpdateFramework{&UpdateFramework{Framework: frameworkInfo(f, "new")}}}
@@ -67,26 +67,26 @@ func disconnected(f string) *Op {
 	return &Op{Op: &Op_FrameworkDisconnected{&FrameworkDisconnected{FrameworkId: fid(f), Deadline: proto.Int64(77)}}}
 }
 func connected(f string) *Op {
-	return &Op{Op: &Op_FrameworkConnected{&FrameworkConnected{FrameworkId: fid(f), SessionId: proto.String("s2")}}}
+	return &Op{Op: &Op_FrameworkConnected{&FrameworkConnected{FrameworkId: fid(f), SessionId: new("s2")}}}
 }
 func removeFramework(f string) *Op {
 	return &Op{Op: &Op_RemoveFramework{&RemoveFramework{FrameworkId: fid(f)}}}
 }
 
 func scalar(v float64) map[string]*mesos.Value_Scalar {
-	return map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(v)}}
+	return map[string]*mesos.Value_Scalar{"cpus": {Value: new(v)}}
 }
 func guaranteeOf(role string, cpus float64) *quota.QuotaConfig {
-	return &quota.QuotaConfig{Role: proto.String(role), Guarantees: scalar(cpus)}
+	return &quota.QuotaConfig{Role: new(role), Guarantees: scalar(cpus)}
 }
 func quotaOf(role string, guarantee, limit float64) *quota.QuotaConfig {
-	return &quota.QuotaConfig{Role: proto.String(role), Guarantees: scalar(guarantee), Limits: scalar(limit)}
+	return &quota.QuotaConfig{Role: new(role), Guarantees: scalar(guarantee), Limits: scalar(limit)}
 }
 func updateQuota(cs ...*quota.QuotaConfig) *Op {
 	return &Op{Op: &Op_UpdateQuota{&UpdateQuota{Configs: cs}}}
 }
 func weight(role string, w float64) *mesos.WeightInfo {
-	return &mesos.WeightInfo{Role: proto.String(role), Weight: proto.Float64(w)}
+	return &mesos.WeightInfo{Role: new(role), Weight: new(w)}
 }
 func updateWeights(ws ...*mesos.WeightInfo) *Op {
 	return &Op{Op: &Op_UpdateWeights{&UpdateWeights{Weights: ws}}}
@@ -101,7 +101,7 @@ func entry(store, key, value string) *Entry {
 func noEntry(store, key string) *Entry { return &Entry{Store: &store, Key: &key} }
 
 func stage(part uint32, last bool, list ...*Entry) *Op {
-	return &Op{Op: &Op_StageEntries{&StageEntries{Store: proto.String("s"), Entries: list, Part: &part, Last: &last}}}
+	return &Op{Op: &Op_StageEntries{&StageEntries{Store: new("s"), Entries: list, Part: &part, Last: &last}}}
 }
 
 // A multi-part update must take effect only when its last part is applied. An update that a leader abandoned must be
@@ -140,7 +140,7 @@ func TestStagedUpdateIsAtomic(t *testing.T) {
 }
 
 func variable(principal, name, value, version string) *Variable {
-	return &Variable{Principal: &principal, Space: proto.String("/s"), Name: &name, Value: []byte(value), Version: []byte(version)}
+	return &Variable{Principal: &principal, Space: new("/s"), Name: &name, Value: []byte(value), Version: []byte(version)}
 }
 func store(v *Variable, replaces string) *Op {
 	return &Op{Op: &Op_StoreVariable{&StoreVariable{Variable: v, Replaces: []byte(replaces)}}}
@@ -192,7 +192,7 @@ func TestApplyAcceptsValidAndRejectsInvalidOps(t *testing.T) {
 		{"an unknown framework does not come back", nil, connected("f"), ErrUnknown},
 		{"an unknown framework is not removed", nil, removeFramework("f"), ErrUnknown},
 		{"roles get quota", nil, updateQuota(quotaOf("r", 1, 2), quotaOf("s", 0, 0)), nil},
-		{"a role loses its quota", []*Op{updateQuota(quotaOf("r", 1, 2))}, updateQuota(&quota.QuotaConfig{Role: proto.String("r")}), nil},
+		{"a role loses its quota", []*Op{updateQuota(quotaOf("r", 1, 2))}, updateQuota(&quota.QuotaConfig{Role: new("r")}), nil},
 		{"an empty guarantee removes the quota", []*Op{updateQuota(quotaOf("r", 1, 2))}, updateQuota(guaranteeOf("r", 0)), nil},
 		{"one quota without a role fails the whole update", nil, updateQuota(quotaOf("r", 1, 2), quotaOf("", 1, 2)), ErrInvalid},
 		{"an update without quotas is invalid", nil, updateQuota(), ErrInvalid},
@@ -319,7 +319,7 @@ func TestOldestDepartedAgentsArePruned(t *testing.T) {
 	s := NewState()
 	for i := range MaxDepartedAgents + 2 {
 		name := fmt.Sprint(i)
-		s.setAgent(name, &Agent{Info: agentInfo(name, "h"), Status: Agent_UNREACHABLE.Enum(), Since: proto.Int64(int64(i + 10))})
+		s.setAgent(name, &Agent{Info: agentInfo(name, "h"), Status: Agent_UNREACHABLE.Enum(), Since: new(int64(i + 10))})
 	}
 	apply(t, s, admitAgent("a"))
 	apply(t, s, unreachable("a", 11))
@@ -352,7 +352,7 @@ var golden = map[string][]*Op{
 		admitFramework("p"), admitFramework("q"), removeFramework("p"), {Op: &Op_RemoveFramework{&RemoveFramework{FrameworkId: fid("q"), Time: proto.Int64(7)}}},
 	},
 	"roles": {
-		updateQuota(quotaOf("a", 1, 2), quotaOf("a/b", 1, 1), guaranteeOf("c", 3)), updateQuota(&quota.QuotaConfig{Role: proto.String("c")}),
+		updateQuota(quotaOf("a", 1, 2), quotaOf("a/b", 1, 1), guaranteeOf("c", 3)), updateQuota(&quota.QuotaConfig{Role: new("c")}),
 		updateWeights(weight("a", 2), weight("b", 3)), updateWeights(weight("b", 0.5)),
 	},
 	"variables": {

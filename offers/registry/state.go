@@ -179,10 +179,10 @@ func (s *State) Encode() ([]byte, error) {
 	}
 	snap.Recovery, snap.Rotation, snap.Succession = s.recovery, s.rotation, s.succession
 	if s.foundingRevoked {
-		snap.FoundingTokenRevoked = proto.Bool(true)
+		snap.FoundingTokenRevoked = new(true)
 	}
 	if s.newest > lastUnrecordedKind {
-		snap.NewestKind = proto.Int32(int32(s.newest))
+		snap.NewestKind = new(int32(s.newest))
 	}
 	if len(s.schedule.GetWindows()) > 0 { // omit an empty schedule
 		snap.MaintenanceSchedule = s.schedule

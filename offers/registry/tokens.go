@@ -59,7 +59,7 @@ func TokenID(secretHash []byte) string {
 func (s *State) foundingTokenID() string { return TokenID(s.cluster.GetJoinSecretHash()) }
 
 func (s *State) foundingToken() *Token {
-	return &Token{Id: proto.String(s.foundingTokenID()), SecretHash: s.cluster.GetJoinSecretHash(), Role: proto.String(RoleAny)}
+	return &Token{Id: new(s.foundingTokenID()), SecretHash: s.cluster.GetJoinSecretHash(), Role: new(RoleAny)}
 }
 
 func (s *State) addToken(o *AddToken) error {
@@ -117,7 +117,7 @@ func (s *State) useToken(o *AdmitMember) error {
 		return nil
 	}
 	next := proto.CloneOf(t)
-	next.Uses = proto.Uint32(t.GetUses() - 1)
+	next.Uses = new(t.GetUses() - 1)
 	s.tokens[id] = next
 	return nil
 }

@@ -1,8 +1,6 @@
 package replay
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/replay/record"
 )
@@ -19,11 +17,11 @@ func RecordEffects(effects []offers.Effect) []*record.Effect {
 func recordEffect(e offers.Effect) *record.Effect {
 	switch e := e.(type) {
 	case offers.ToAgent:
-		return &record.Effect{Effect: &record.Effect_ToAgent{ToAgent: &record.ToAgent{Link: proto.Uint64(uint64(e.Link)), Message: e.Message}}}
+		return &record.Effect{Effect: &record.Effect_ToAgent{ToAgent: &record.ToAgent{Link: new(uint64(e.Link)), Message: e.Message}}}
 	case offers.ToGateway:
-		return &record.Effect{Effect: &record.Effect_ToGateway{ToGateway: &record.ToGateway{Link: proto.Uint64(uint64(e.Link)), Message: e.Message}}}
+		return &record.Effect{Effect: &record.Effect_ToGateway{ToGateway: &record.ToGateway{Link: new(uint64(e.Link)), Message: e.Message}}}
 	case offers.Disconnect:
-		return &record.Effect{Effect: &record.Effect_Disconnect{Disconnect: &record.Disconnect{Link: proto.Uint64(uint64(e.Link)), Reason: proto.String(e.Reason)}}}
+		return &record.Effect{Effect: &record.Effect_Disconnect{Disconnect: &record.Disconnect{Link: new(uint64(e.Link)), Reason: new(e.Reason)}}}
 	case offers.Propose:
 		return &record.Effect{Effect: &record.Effect_Propose{Propose: e.Op}}
 	case offers.Publish:

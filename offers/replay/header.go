@@ -16,7 +16,7 @@ import (
 func RecordHeader(cfg offers.Config, facts *registry.State) (*record.Header, error) {
 	cfg = cfg.WithDefaults()
 	h := &record.Header{
-		Format: proto.Uint32(record.Format), MasterId: proto.String(cfg.MasterID), Part: proto.Uint32(0),
+		Format: proto.Uint32(record.Format), MasterId: new(cfg.MasterID), Part: proto.Uint32(0),
 		Info: cfg.Info, Registry: &registry.Snapshot{},
 	}
 	cfg.Info = nil

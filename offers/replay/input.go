@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/registry"
 	"muster/offers/replay/record"
@@ -15,24 +13,24 @@ import (
 // RecordStep converts an input to its recorded form. The result shares protobuf messages with the input. The caller
 // must set the step's number and effects.
 func RecordStep(now time.Time, in offers.Input) *record.Step {
-	s := &record.Step{Now: proto.Int64(now.UnixNano())}
+	s := &record.Step{Now: new(now.UnixNano())}
 	connected := func(l offers.Link, peer string) *record.Connected {
-		return &record.Connected{Link: proto.Uint64(uint64(l)), Peer: proto.String(peer)}
+		return &record.Connected{Link: new(uint64(l)), Peer: new(peer)}
 	}
-	disconnected := func(l offers.Link) *record.Disconnected { return &record.Disconnected{Link: proto.Uint64(uint64(l))} }
+	disconnected := func(l offers.Link) *record.Disconnected { return &record.Disconnected{Link: new(uint64(l))} }
 	switch in := in.(type) {
 	case offers.Start:
 		s.Input = &record.Step_Start{Start: &record.Nothing{}}
 	case offers.AgentConnected:
 		s.Input = &record.Step_AgentConnected{AgentConnected: connected(in.Link, in.Peer)}
 	case offers.FromAgent:
-		s.Input = &record.Step_FromAgent{FromAgent: &record.FromAgent{Link: proto.Uint64(uint64(in.Link)), Message: in.Message}}
+		s.Input = &record.Step_FromAgent{FromAgent: &record.FromAgent{Link: new(uint64(in.Link)), Message: in.Message}}
 	case offers.AgentDisconnected:
 		s.Input = &record.Step_AgentDisconnected{AgentDisconnected: disconnected(in.Link)}
 	case offers.GatewayConnected:
 		s.Input = &record.Step_GatewayConnected{GatewayConnected: connected(in.Link, in.Peer)}
 	case offers.FromGateway:
-		s.Input = &record.Step_FromGateway{FromGateway: &record.FromGateway{Link: proto.Uint64(uint64(in.Link)), Message: in.Message}}
+		s.Input = &record.Step_FromGateway{FromGateway: &record.FromGateway{Link: new(uint64(in.Link)), Message: in.Message}}
 	case offers.GatewayDisconnected:
 		s.Input = &record.Step_GatewayDisconnected{GatewayDisconnected: disconnected(in.Link)}
 	case offers.Committed:
@@ -102,7 +100,7 @@ func recordCommitted(in offers.Committed) *record.Committed {
 	if in.Err == nil {
 		return c
 	}
-	c.Error, c.Cause = proto.String(in.Err.Error()), record.Committed_OTHER.Enum()
+	c.Error, c.Cause = new(in.Err.Error()), record.Committed_OTHER.Enum()
 	for _, cause := range causes {
 		if errors.Is(in.Err, cause.is) {
 			c.Cause = cause.code.Enum()

@@ -50,7 +50,7 @@ func TestEverySettingIsRecorded(t *testing.T) {
 			}
 			f.Set(reflect.ValueOf(acls))
 		case *mesos.MasterInfo:
-			f.Set(reflect.ValueOf(&mesos.MasterInfo{Id: proto.String("m"), Hostname: proto.String("h")}))
+			f.Set(reflect.ValueOf(&mesos.MasterInfo{Id: new("m"), Hostname: new("h")}))
 		case []resource.Quantities:
 			f.Set(reflect.ValueOf([]resource.Quantities{least, {}}))
 		case []string:
@@ -89,11 +89,11 @@ func TestEverySettingIsRecorded(t *testing.T) {
 }
 
 func TestEveryInputIsRecorded(t *testing.T) {
-	op := &registry.Op{Op: &registry.Op_RemoveAgent{RemoveAgent: &registry.RemoveAgent{AgentId: &mesos.AgentID{Value: proto.String("a")}}}}
+	op := &registry.Op{Op: &registry.Op_RemoveAgent{RemoveAgent: &registry.RemoveAgent{AgentId: &mesos.AgentID{Value: new("a")}}}}
 	for _, in := range []offers.Input{
 		offers.Start{}, offers.Tick{}, offers.AgentConnected{Link: 1, Peer: "p"}, offers.GatewayConnected{Link: 2, Peer: "q"}, offers.AgentDisconnected{Link: 3}, offers.GatewayDisconnected{Link: 4},
 		offers.FromAgent{Link: 5, Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}},
-		offers.FromGateway{Link: 6, Message: &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: &protocol.Closed{SessionId: proto.String("s")}}}},
+		offers.FromGateway{Link: 6, Message: &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: &protocol.Closed{SessionId: new("s")}}}},
 		offers.Committed{Op: op}, offers.Committed{Op: op, Err: errors.New("why not")},
 		offers.Committed{Op: op, Err: fmt.Errorf("no: %w", registry.ErrRemoved)}, offers.Committed{Op: op, Err: fmt.Errorf("no: %w", registry.ErrInvalid)},
 	} {

@@ -102,7 +102,7 @@ func convertShrink(op *mesos.Offer_Operation_ShrinkVolume) ([]Conversion, error)
 
 func resized(r *mesos.Resource, milli int64) *mesos.Resource {
 	c := proto.CloneOf(r)
-	c.Scalar = &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / Milli)}
+	c.Scalar = &mesos.Value_Scalar{Value: new(float64(milli) / Milli)}
 	return c
 }
 
@@ -188,7 +188,7 @@ func Upgrade(r *mesos.Resource, role string) *mesos.Resource {
 		c.Reservations = k.stack
 	}
 	if c.AllocationInfo.GetRole() == "" && role != "" {
-		c.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String(role)}
+		c.AllocationInfo = &mesos.Resource_AllocationInfo{Role: new(role)}
 	}
 	return c
 }

@@ -11,16 +11,16 @@ import (
 )
 
 func reservation(role string) *mesos.Resource_ReservationInfo {
-	return &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String(role)}
+	return &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new(role)}
 }
 
 func volumeOf(id string, milli int64, on *mesos.Resource_DiskInfo_Source, stack ...*mesos.Resource_ReservationInfo) *mesos.Resource {
 	return &mesos.Resource{
-		Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / Milli)},
+		Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(float64(milli) / Milli)},
 		Reservations: stack,
 		Disk: &mesos.Resource_DiskInfo{
-			Source: on, Persistence: &mesos.Resource_DiskInfo_Persistence{Id: proto.String(id)},
-			Volume: &mesos.Volume{ContainerPath: proto.String("data"), Mode: mesos.Volume_RW.Enum()},
+			Source: on, Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(id)},
+			Volume: &mesos.Volume{ContainerPath: new("data"), Mode: mesos.Volume_RW.Enum()},
 		},
 	}
 }
@@ -49,8 +49,8 @@ func apply(t *testing.T, s Set, op *mesos.Offer_Operation) Set {
 
 // Operations must preserve the total quantities, and Original must always return the agent's initial resources.
 func TestOperationsPreserveQuantities(t *testing.T) {
-	mount := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: proto.String("/mnt/d")}}
-	path := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_PATH.Enum(), Path: &mesos.Resource_DiskInfo_Source_Path{Root: proto.String("/srv")}}
+	mount := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: new("/mnt/d")}}
+	path := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_PATH.Enum(), Path: &mesos.Resource_DiskInfo_Source_Path{Root: new("/srv")}}
 	start := mustParse(t, `[{"name":"cpus","type":"SCALAR","scalar":{"value":8}},{"name":"disk","type":"SCALAR","scalar":{"value":100}},
 		{"name":"disk","type":"SCALAR","scalar":{"value":50},"disk":{"source":{"type":"PATH","path":{"root":"/srv"}}}},
 		{"name":"disk","type":"SCALAR","scalar":{"value":200},"disk":{"source":{"type":"MOUNT","mount":{"root":"/mnt/d"}}}},
@@ -86,7 +86,7 @@ func randomOperation(r *rand.Rand, s Set, mount, path *mesos.Resource_DiskInfo_S
 	one := proto.CloneOf(list[r.IntN(len(list))])
 	volume := one.GetDisk().GetPersistence() != nil
 	if r.IntN(2) == 0 && one.GetDisk().GetSource().GetType() != mesos.Resource_DiskInfo_Source_MOUNT && !volume {
-		one.Scalar = &mesos.Value_Scalar{Value: proto.Float64(float64(1+r.IntN(10)) / 2)}
+		one.Scalar = &mesos.Value_Scalar{Value: new(float64(1+r.IntN(10)) / 2)}
 	}
 	switch r.IntN(6) {
 	case 0:
@@ -114,13 +114,13 @@ func randomOperation(r *rand.Rand, s Set, mount, path *mesos.Resource_DiskInfo_S
 			return &mesos.Offer_Operation{}
 		}
 		return &mesos.Offer_Operation{Type: mesos.Offer_Operation_SHRINK_VOLUME.Enum(),
-			ShrinkVolume: &mesos.Offer_Operation_ShrinkVolume{Volume: one, Subtract: &mesos.Value_Scalar{Value: proto.Float64(0.5)}}}
+			ShrinkVolume: &mesos.Offer_Operation_ShrinkVolume{Volume: one, Subtract: &mesos.Value_Scalar{Value: new(0.5)}}}
 	}
 }
 
 func TestVolumeOfMountIsTheWholeDisk(t *testing.T) {
-	mount := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: proto.String("/mnt/d")}}
-	static := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: proto.String("a")}
+	mount := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: new("/mnt/d")}}
+	static := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: new("a")}
 	s := mustParse(t, `[{"name":"disk","type":"SCALAR","scalar":{"value":200},"reservations":[{"type":"STATIC","role":"a"}],"disk":{"source":{"type":"MOUNT","mount":{"root":"/mnt/d"}}}}]`)
 	part, err := Convert(&mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(),
 		Create: &mesos.Offer_Operation_Create{Volumes: []*mesos.Resource{volumeOf("v", 100_000, mount, static)}}})
@@ -138,8 +138,8 @@ func TestVolumeOfMountIsTheWholeDisk(t *testing.T) {
 }
 
 func TestUpgradeConvertsToReservationsFormat(t *testing.T) {
-	old := &mesos.Resource{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
-		Role: proto.String("a"), Reservation: &mesos.Resource_ReservationInfo{Principal: proto.String("p")}}
+	old := &mesos.Resource{Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
+		Role: new("a"), Reservation: &mesos.Resource_ReservationInfo{Principal: new("p")}}
 	up := Upgrade(old, "a/b")
 	if up.Role != nil || up.Reservation != nil || len(up.Reservations) != 1 || up.Reservations[0].GetPrincipal() != "p" || up.GetAllocationInfo().GetRole() != "a/b" {
 		t.Errorf("the upgraded resource is %v, want one entry in reservations and no legacy fields", up)

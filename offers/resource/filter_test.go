@@ -20,7 +20,7 @@ func TestRefinedAndFromProviderSelectResources(t *testing.T) {
 		return r
 	}
 	disk := scalar("disk", "a")
-	disk.ProviderId = &mesos.ResourceProviderID{Value: proto.String("p")}
+	disk.ProviderId = &mesos.ResourceProviderID{Value: new("p")}
 	set := resource.Of(scalar("cpus"), scalar("mem", "a", "a/b"), disk)
 	for name, c := range map[string]struct {
 		got  resource.Set

@@ -16,7 +16,7 @@ func resources(t *rapid.T, label string) []*mesos.Resource {
 }
 
 func drawResource(t *rapid.T) *mesos.Resource {
-	r := &mesos.Resource{Name: proto.String(rapid.SampledFrom(
+	r := &mesos.Resource{Name: new(rapid.SampledFrom(
 		[]string{"cpus", "mem", "disk", "gpus", "ports", "x", "span", "zones"}).Draw(t, "name"))}
 	switch r.GetName() {
 	case "ports", "span":
@@ -38,29 +38,29 @@ func drawResource(t *rapid.T) *mesos.Resource {
 	default:
 		r.Type = mesos.Value_SCALAR.Enum()
 		milli := rapid.IntRange(0, 5000).Draw(t, "milli")
-		r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / Milli)}
+		r.Scalar = &mesos.Value_Scalar{Value: new(float64(milli) / Milli)}
 	}
 	if r.GetName() == "disk" {
 		drawDisk(t, r)
 	}
 	switch rapid.IntRange(0, 4).Draw(t, "reservation") {
 	case 0:
-		r.Role = proto.String("a")
+		r.Role = new("a")
 	case 1:
-		r.Role, r.Reservation = proto.String("a"), &mesos.Resource_ReservationInfo{Principal: proto.String("p")}
+		r.Role, r.Reservation = new("a"), &mesos.Resource_ReservationInfo{Principal: new("p")}
 	case 2:
 		for _, role := range []string{"a", "a/b"} {
 			r.Reservations = append(r.Reservations, &mesos.Resource_ReservationInfo{
-				Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String(role),
-				Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("k"), Value: proto.String("v")}}},
+				Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new(role),
+				Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("k"), Value: new("v")}}},
 			})
 		}
 	}
 	if rapid.IntRange(0, 3).Draw(t, "allocated") == 0 {
-		r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String("a")}
+		r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: new("a")}
 	}
 	if rapid.IntRange(0, 5).Draw(t, "provided") == 0 {
-		r.ProviderId = &mesos.ResourceProviderID{Value: proto.String("provider")}
+		r.ProviderId = &mesos.ResourceProviderID{Value: new("provider")}
 	}
 	if r.Disk == nil && rapid.IntRange(0, 3).Draw(t, "revocable") == 0 {
 		r.Revocable = &mesos.Resource_RevocableInfo{}
@@ -75,7 +75,7 @@ func drawDisk(t *rapid.T, r *mesos.Resource) {
 	}
 	r.Disk = &mesos.Resource_DiskInfo{}
 	if kind <= 3 {
-		r.Disk.Persistence = &mesos.Resource_DiskInfo_Persistence{Id: proto.String(rapid.SampledFrom([]string{"v", "w"}).Draw(t, "id"))}
+		r.Disk.Persistence = &mesos.Resource_DiskInfo_Persistence{Id: new(rapid.SampledFrom([]string{"v", "w"}).Draw(t, "id"))}
 		if kind == 3 {
 			r.Shared = &mesos.Resource_SharedInfo{}
 		}
@@ -86,7 +86,7 @@ func drawDisk(t *rapid.T, r *mesos.Resource) {
 		}).Draw(t, "source")
 		r.Disk.Source = &mesos.Resource_DiskInfo_Source{Type: typ.Enum()}
 		if typ == mesos.Resource_DiskInfo_Source_MOUNT {
-			r.Disk.Source.Mount = &mesos.Resource_DiskInfo_Source_Mount{Root: proto.String("/m")}
+			r.Disk.Source.Mount = &mesos.Resource_DiskInfo_Source_Mount{Root: new("/m")}
 		}
 	}
 }

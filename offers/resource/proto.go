@@ -196,7 +196,7 @@ func (s Set) PreRefinement() ([]*mesos.Resource, error) {
 	for _, r := range out {
 		switch len(r.Reservations) {
 		case 0:
-			r.Role = proto.String("*")
+			r.Role = new("*")
 		case 1:
 			from := r.Reservations[0]
 			r.Role, r.Reservations = from.Role, nil
@@ -236,7 +236,7 @@ func (p *part) appendProto(out []*mesos.Resource) []*mesos.Resource {
 			out = append(out, like.ranges(v.name, v.ranges))
 		case typeSet:
 			out = append(out, &mesos.Resource{})
-			like.setMetadata(out[len(out)-1], proto.String(v.name), setType)
+			like.setMetadata(out[len(out)-1], new(v.name), setType)
 			out[len(out)-1].Set = &mesos.Value_Set{Item: slices.Clone(v.items)}
 		}
 	}
@@ -254,7 +254,7 @@ type label struct {
 
 // defaultAllocation is the allocation info for the role "*". Most resources have this role, so their messages share one
 // copy.
-var defaultAllocation = &mesos.Resource_AllocationInfo{Role: proto.String("*")}
+var defaultAllocation = &mesos.Resource_AllocationInfo{Role: new("*")}
 
 func (p *part) label() label {
 	l := label{kind: p.kind}
@@ -263,10 +263,10 @@ func (p *part) label() label {
 	case "*":
 		l.allocation = defaultAllocation
 	default:
-		l.allocation = &mesos.Resource_AllocationInfo{Role: proto.String(p.alloc)}
+		l.allocation = &mesos.Resource_AllocationInfo{Role: new(p.alloc)}
 	}
 	if p.kind != nil && p.kind.provider != "" {
-		l.provider = &mesos.ResourceProviderID{Value: proto.String(p.kind.provider)}
+		l.provider = &mesos.ResourceProviderID{Value: new(p.kind.provider)}
 	}
 	return l
 }
@@ -288,9 +288,9 @@ func (l *label) scalar(name *string, milli int64) *mesos.Resource {
 func (l *label) ranges(name string, ranges []Range) *mesos.Resource {
 	r := &mesos.Resource{Ranges: &mesos.Value_Ranges{Range: make([]*mesos.Value_Range, len(ranges))}}
 	for i, v := range ranges {
-		r.Ranges.Range[i] = &mesos.Value_Range{Begin: proto.Uint64(v.Begin), End: proto.Uint64(v.End)}
+		r.Ranges.Range[i] = &mesos.Value_Range{Begin: new(v.Begin), End: new(v.End)}
 	}
-	l.setMetadata(r, proto.String(name), rangesType)
+	l.setMetadata(r, new(name), rangesType)
 	return r
 }
 

@@ -40,9 +40,9 @@ func TestProtoLikeReusesEqualList(t *testing.T) {
 	}
 	for name, change := range map[string]func(*mesos.Resource){
 		"amount":         func(r *mesos.Resource) { r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(1)} },
-		"name":           func(r *mesos.Resource) { r.Name = proto.String("gpus") },
-		"role":           func(r *mesos.Resource) { r.Role = proto.String("*") },
-		"allocation":     func(r *mesos.Resource) { r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String("*")} },
+		"name":           func(r *mesos.Resource) { r.Name = new("gpus") },
+		"role":           func(r *mesos.Resource) { r.Role = new("*") },
+		"allocation":     func(r *mesos.Resource) { r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: new("*")} },
 		"unknown fields": func(r *mesos.Resource) { r.ProtoReflect().SetUnknown([]byte{0x98, 0x6, 1}) },
 	} {
 		rs := s.Proto()

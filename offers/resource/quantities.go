@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -110,8 +108,8 @@ func (q Quantities) Proto() []*mesos.Resource {
 	var out []*mesos.Resource
 	for name, milli := range q.All {
 		out = append(out, &mesos.Resource{
-			Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(),
-			Scalar: &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / Milli)},
+			Name: new(name), Type: mesos.Value_SCALAR.Enum(),
+			Scalar: &mesos.Value_Scalar{Value: new(float64(milli) / Milli)},
 		})
 	}
 	return out

@@ -124,8 +124,8 @@ func TestSharedVolumeCountsUsesNotSizes(t *testing.T) {
 func TestEqualIgnoresVolumeAndPrincipal(t *testing.T) {
 	a := fromText(t, volume1)
 	b := messages(t, volume1)
-	b[0].Disk.Volume.ContainerPath = proto.String("elsewhere")
-	b[0].Disk.Persistence.Principal = proto.String("someone")
+	b[0].Disk.Volume.ContainerPath = new("elsewhere")
+	b[0].Disk.Persistence.Principal = new("someone")
 	other, err := FromProto(b)
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +181,7 @@ func TestAllocate(t *testing.T) {
 func TestReserve(t *testing.T) {
 	dynamic := func(role string) *mesos.Resource_ReservationInfo {
 		return &mesos.Resource_ReservationInfo{
-			Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String(role), Principal: proto.String("p"),
+			Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new(role), Principal: new("p"),
 		}
 	}
 	s := parse(t, "cpus:1;cpus(a):2")

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
 )
@@ -68,11 +67,11 @@ func parseToken(token string) (*mesos.Resource, error) {
 			return nil, errors.New("parentheses do not match")
 		}
 		name, rest = token[:open], token[end+1:]
-		r.Role = proto.String(strings.TrimSpace(token[open+1 : end]))
+		r.Role = new(strings.TrimSpace(token[open+1 : end]))
 	} else if i := strings.IndexAny(token, ":{"); i >= 0 {
 		name, rest = token[:i], token[i:]
 	}
-	r.Name = proto.String(strings.TrimSpace(name))
+	r.Name = new(strings.TrimSpace(name))
 	rest, revocable := strings.CutPrefix(strings.TrimSpace(rest), "{REV}")
 	if revocable {
 		r.Revocable = &mesos.Resource_RevocableInfo{}
@@ -109,7 +108,7 @@ func parseValue(r *mesos.Resource, text string) error {
 	if err != nil || strings.ContainsAny(text, "xXpP_") {
 		return errors.New("value is neither a number, [ranges] nor a {set}")
 	}
-	r.Type, r.Scalar = mesos.Value_SCALAR.Enum(), &mesos.Value_Scalar{Value: proto.Float64(v)}
+	r.Type, r.Scalar = mesos.Value_SCALAR.Enum(), &mesos.Value_Scalar{Value: new(v)}
 	return nil
 }
 

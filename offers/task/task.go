@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -43,7 +41,7 @@ func NewStaging(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
 	info := p.Info
 	resources, written := used.Intern(p.Resources, info.GetResources())
 	msg := &mesos.Task{
-		Name: proto.String(info.GetName()), TaskId: info.GetTaskId(), FrameworkId: f.GetId(), AgentId: info.GetAgentId(),
+		Name: new(info.GetName()), TaskId: info.GetTaskId(), FrameworkId: f.GetId(), AgentId: info.GetAgentId(),
 		State: mesos.TaskState_TASK_STAGING.Enum(), Resources: written, Labels: info.GetLabels(),
 		Discovery: info.GetDiscovery(), Container: info.GetContainer().Told(), HealthCheck: info.GetHealthCheck().Told(),
 		KillPolicy: info.GetKillPolicy(), Limits: info.GetLimits(),
@@ -75,7 +73,7 @@ func FromAgentReport(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos
 		msg.State = mesos.TaskState_TASK_UNKNOWN.Enum()
 	}
 	if msg.Name == nil {
-		msg.Name = proto.String("")
+		msg.Name = new("")
 	}
 	return &Task{
 		ID: msg.GetTaskId().GetValue(), Framework: framework.GetValue(), Agent: agent.GetValue(),

@@ -24,7 +24,7 @@ func TestOversizedCallsAreRejected(t *testing.T) {
 	}
 	multi := []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}
 	framework := func(change func(*mesos.FrameworkInfo)) *scheduler.Call {
-		info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), Role: proto.String("a")}
+		info := &mesos.FrameworkInfo{User: new("u"), Name: new("n"), Role: new("a")}
 		change(info)
 		return &scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: info}}
 	}
@@ -37,14 +37,14 @@ func TestOversizedCallsAreRejected(t *testing.T) {
 	launch := func(tasks ...*mesos.TaskInfo) *mesos.Offer_Operation {
 		return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: tasks}}
 	}
-	task := &mesos.TaskInfo{Name: proto.String("t"), TaskId: &mesos.TaskID{Value: proto.String("t")}}
+	task := &mesos.TaskInfo{Name: new("t"), TaskId: &mesos.TaskID{Value: new("t")}}
 	fat := accept(&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{
 		Executor: &mesos.ExecutorInfo{Data: make([]byte, 1<<20)}, TaskGroup: &mesos.TaskGroupInfo{Tasks: repeat(17, task)}}})
 	ports := func(ranges int) *mesos.Resource {
 		one := &mesos.Value_Range{Begin: proto.Uint64(1), End: proto.Uint64(1)}
-		return &mesos.Resource{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: repeat(ranges, one)}}
+		return &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: repeat(ranges, one)}}
 	}
-	offer := &mesos.OfferID{Value: proto.String("o")}
+	offer := &mesos.OfferID{Value: new("o")}
 	for _, c := range []struct {
 		call *scheduler.Call
 		want string
@@ -57,7 +57,7 @@ func TestOversizedCallsAreRejected(t *testing.T) {
 			"'FrameworkInfo.roles' has 1001 elements; the limit is 1000"},
 		{inRole(strings.Repeat("d/", maxRoles) + "d"), "is not a valid role: role \"d/d/"},
 		{inRole(strings.Repeat("d", 256)), "has a component of 256 bytes, more than 255"},
-		{framework(func(f *mesos.FrameworkInfo) { f.Hostname = proto.String(strings.Repeat("h", maxFrameworkInfo)) }),
+		{framework(func(f *mesos.FrameworkInfo) { f.Hostname = new(strings.Repeat("h", maxFrameworkInfo)) }),
 			"bytes; the limit is 1048576"},
 		{framework(func(f *mesos.FrameworkInfo) {
 			one := &mesos.OfferFilters_ResourceQuantities{Quantities: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(1)}}}
@@ -81,7 +81,7 @@ func TestOversizedCallsAreRejected(t *testing.T) {
 		{&scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{Requests: []*mesos.Request{{Resources: []*mesos.Resource{ports(maxRequestBytes / 6)}}}}},
 			"bytes; the limit is 65536"},
 	} {
-		c.call.FrameworkId = &mesos.FrameworkID{Value: proto.String("f")}
+		c.call.FrameworkId = &mesos.FrameworkID{Value: new("f")}
 		if info := c.call.GetUpdateFramework().GetFrameworkInfo(); info != nil {
 			info.Id = c.call.FrameworkId
 		}
@@ -101,7 +101,7 @@ func TestOverlappingDetectsSharedPortsAndItems(t *testing.T) {
 		"zones:{a,b} zones:{c}": false, "zones:{a,b} cpus:1 zones:{b}": true, "cpus:1 cpus:1": false,
 	} {
 		var sets []resource.Set
-		for _, one := range strings.Split(strings.ReplaceAll(text, ", ", ","), " ") {
+		for one := range strings.SplitSeq(strings.ReplaceAll(text, ", ", ","), " ") {
 			set, err := resource.Parse(one)
 			if err != nil {
 				t.Fatal(err)

@@ -80,7 +80,7 @@ func WithPossibleRoles(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	}
 	info = proto.CloneOf(info)
 	if !capability.Of(info).MultiRole {
-		info.Role, info.Roles = proto.String("*"), nil
+		info.Role, info.Roles = new("*"), nil
 		return info
 	}
 	var roles []string

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
@@ -84,7 +82,7 @@ func (c *QuotaCheck) removeQuota(role string) ([]*quota.QuotaConfig, error) {
 	if !c.has(role) {
 		return nil, mesos.Errorf("Failed to remove quota: Role '%s' has no quota set", role)
 	}
-	none := []*quota.QuotaConfig{{Role: proto.String(role)}}
+	none := []*quota.QuotaConfig{{Role: new(role)}}
 	return none, prefixed("Failed to remove quota: ", c.validateQuotas(none))
 }
 

@@ -4,8 +4,6 @@ import (
 	"math"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -21,7 +19,7 @@ func Weights(infos []*mesos.WeightInfo) ([]*mesos.WeightInfo, error) {
 		if v := w.GetWeight(); !(v > 0) || math.IsInf(v, 1) {
 			return nil, mesos.Errorf(" for role '%s': Invalid weight '%v': Weights must be positive", role, v)
 		}
-		out = append(out, &mesos.WeightInfo{Role: proto.String(role), Weight: w.Weight})
+		out = append(out, &mesos.WeightInfo{Role: new(role), Weight: w.Weight})
 	}
 	return out, nil
 }

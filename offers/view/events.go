@@ -1,8 +1,6 @@
 package view
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
@@ -89,7 +87,7 @@ func AgentEvent(a *master.Response_GetAgents_Agent) *protocol.ViewEvent {
 // unreachable at that time.
 func AgentRemovedEvent(id string, since *mesos.TimeInfo) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_AgentRemoved_{AgentRemoved: &protocol.ViewEvent_AgentRemoved{
-		AgentId: &mesos.AgentID{Value: &id}, Unreachable: proto.Bool(since != nil), UnreachableTime: since}}}
+		AgentId: &mesos.AgentID{Value: &id}, Unreachable: new(since != nil), UnreachableTime: since}}}
 }
 
 // RecoveredAgentEvent returns the event for an agent that is in the registry but has not re-registered yet.
@@ -120,7 +118,7 @@ func TaskEvent(t *mesos.Task, status *mesos.TaskStatus, unreachable bool) *proto
 	}{}
 	e.task.Task, e.task.Status = t, status
 	if unreachable {
-		e.task.Unreachable = proto.Bool(true)
+		e.task.Unreachable = new(true)
 	}
 	e.kind.Task = &e.task
 	e.event.Event = &e.kind
@@ -130,7 +128,7 @@ func TaskEvent(t *mesos.Task, status *mesos.TaskStatus, unreachable bool) *proto
 // TaskRemovedEvent returns the event for a removed task. If completed is true, the view keeps the task in its history.
 func TaskRemovedEvent(framework, task string, completed bool) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_TaskRemoved_{TaskRemoved: &protocol.ViewEvent_TaskRemoved{
-		FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &task}, Completed: proto.Bool(completed)}}}
+		FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &task}, Completed: new(completed)}}}
 }
 
 // HistoryEvent returns the event for tasks that terminated before the current leader was elected.
@@ -140,7 +138,7 @@ func HistoryEvent(h *protocol.History) *protocol.ViewEvent {
 
 // WeightEvent returns the event that sets a role's weight.
 func WeightEvent(w *mesos.WeightInfo) *protocol.ViewEvent {
-	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Role{Role: &mesos.Role{Name: proto.String(w.GetRole()), Weight: w.Weight}}}
+	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Role{Role: &mesos.Role{Name: new(w.GetRole()), Weight: w.Weight}}}
 }
 
 // QuotaEvent returns the event that sets a role's quota, or removes it if c has no guarantees or limits.

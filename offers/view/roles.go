@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/capability"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -127,7 +125,7 @@ func (v *View) GetRoles() *master.Response_GetRoles {
 	out := &master.Response_GetRoles{}
 	for _, r := range v.Roles() {
 		out.Roles = append(out.Roles, &mesos.Role{
-			Name: proto.String(r.Name), Weight: proto.Float64(r.Weight), Frameworks: r.Frameworks,
+			Name: new(r.Name), Weight: new(r.Weight), Frameworks: r.Frameworks,
 			Resources: r.Allocated.Add(r.Offered).Proto(),
 		})
 	}

@@ -18,24 +18,24 @@ import (
 )
 
 func agent(id string) *master.Response_GetAgents_Agent {
-	return &master.Response_GetAgents_Agent{AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String(id)}, Hostname: proto.String("h")}}
+	return &master.Response_GetAgents_Agent{AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new(id)}, Hostname: new("h")}}
 }
 
 func scalar(name string, v float64, role string) *mesos.Resource {
-	return &mesos.Resource{Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(v)},
-		AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String(role)}}
+	return &mesos.Resource{Name: new(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(v)},
+		AllocationInfo: &mesos.Resource_AllocationInfo{Role: new(role)}}
 }
 
 func fact(id string, roles ...string) *master.Response_GetFrameworks_Framework {
-	info := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: proto.String(id)}, User: proto.String("u"), Name: proto.String("n"), Roles: roles}
+	info := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new(id)}, User: new("u"), Name: new("n"), Roles: roles}
 	if roles != nil {
 		info.Capabilities = []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}
 	}
-	return &master.Response_GetFrameworks_Framework{FrameworkInfo: info, Active: proto.Bool(true)}
+	return &master.Response_GetFrameworks_Framework{FrameworkInfo: info, Active: new(true)}
 }
 
 func task(framework, id string, state mesos.TaskState) *mesos.Task {
-	return &mesos.Task{FrameworkId: &mesos.FrameworkID{Value: proto.String(framework)}, TaskId: &mesos.TaskID{Value: proto.String(id)}, State: state.Enum()}
+	return &mesos.Task{FrameworkId: &mesos.FrameworkID{Value: new(framework)}, TaskId: &mesos.TaskID{Value: new(id)}, State: state.Enum()}
 }
 
 func ended(framework, id string, at float64) *mesos.Task {
@@ -45,12 +45,12 @@ func ended(framework, id string, at float64) *mesos.Task {
 }
 
 func offer(id, framework string) *mesos.Offer {
-	return &mesos.Offer{Id: &mesos.OfferID{Value: proto.String(id)}, FrameworkId: &mesos.FrameworkID{Value: proto.String(framework)}}
+	return &mesos.Offer{Id: &mesos.OfferID{Value: new(id)}, FrameworkId: &mesos.FrameworkID{Value: new(framework)}}
 }
 
 func executor(framework, agent, id string) *master.Response_GetExecutors_Executor {
-	return &master.Response_GetExecutors_Executor{AgentId: &mesos.AgentID{Value: proto.String(agent)}, ExecutorInfo: &mesos.ExecutorInfo{
-		ExecutorId: &mesos.ExecutorID{Value: proto.String(id)}, FrameworkId: &mesos.FrameworkID{Value: proto.String(framework)}}}
+	return &master.Response_GetExecutors_Executor{AgentId: &mesos.AgentID{Value: new(agent)}, ExecutorInfo: &mesos.ExecutorInfo{
+		ExecutorId: &mesos.ExecutorID{Value: new(id)}, FrameworkId: &mesos.FrameworkID{Value: new(framework)}}}
 }
 
 // random returns a random event, which may refer to objects that the view does not have.
@@ -62,7 +62,7 @@ func random(r *rand.Rand) *protocol.ViewEvent {
 		return AgentEvent(agent(a))
 	case 1:
 		if r.IntN(2) == 0 {
-			return AgentRemovedEvent(a, &mesos.TimeInfo{Nanoseconds: proto.Int64(r.Int64N(9))})
+			return AgentRemovedEvent(a, &mesos.TimeInfo{Nanoseconds: new(r.Int64N(9))})
 		}
 		return AgentRemovedEvent(a, nil)
 	case 2:
@@ -92,17 +92,17 @@ func random(r *rand.Rand) *protocol.ViewEvent {
 		return InverseOfferRemovedEvent(pick("o", 9))
 	case 17:
 		return MaintenanceEvent(&protocol.ViewEvent_Maintenance{Schedule: &maintenance.Schedule{Windows: []*maintenance.Window{{
-			MachineIds: []*mesos.MachineID{{Hostname: proto.String(a)}}}}}, Status: &maintenance.ClusterStatus{}})
+			MachineIds: []*mesos.MachineID{{Hostname: new(a)}}}}}, Status: &maintenance.ClusterStatus{}})
 	case 14:
 		return ExecutorRemovedEvent(f, a, pick("e", 3))
 	case 18:
 		return QuotaEvent(quotaOf(pick("r", 3), float64(r.IntN(3))))
 	case 19:
-		return QuotaEvent(&quota.QuotaConfig{Role: proto.String(pick("r", 3))})
+		return QuotaEvent(&quota.QuotaConfig{Role: new(pick("r", 3))})
 	case 20:
 		return HistoryEvent(&protocol.History{Tasks: []*mesos.Task{ended(f, t, float64(r.IntN(9))), ended(f, pick("t", 30), float64(r.IntN(9)))}})
 	default:
-		return WeightEvent(&mesos.WeightInfo{Role: proto.String(pick("r", 3)), Weight: proto.Float64(2)})
+		return WeightEvent(&mesos.WeightInfo{Role: new(pick("r", 3)), Weight: proto.Float64(2)})
 	}
 }
 
@@ -162,7 +162,7 @@ func TestSnapshotAndEventsReproduceView(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 30 {
 		v := New()
-		v.Apply(MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: proto.String("m")}, ElectedTime: proto.Float64(5)}))
+		v.Apply(MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: new("m")}, ElectedTime: proto.Float64(5)}))
 		v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
 		for range 400 {
 			v.Apply(random(r))
@@ -348,13 +348,13 @@ func TestRolesIncludeDescendantUsage(t *testing.T) {
 	a := agent("a")
 	reserved := scalar("mem", 7, "")
 	reserved.AllocationInfo = nil
-	reserved.Reservations = []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: proto.String("a")}}
+	reserved.Reservations = []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: new("a")}}
 	a.TotalResources = []*mesos.Resource{reserved}
 	v.Apply(AgentEvent(a))
-	v.Apply(WeightEvent(&mesos.WeightInfo{Role: proto.String("w"), Weight: proto.Float64(3)}))
+	v.Apply(WeightEvent(&mesos.WeightInfo{Role: new("w"), Weight: proto.Float64(3)}))
 	v.Apply(QuotaEvent(quotaOf("q/r", 4)))
 	v.Apply(QuotaEvent(quotaOf("gone", 4)))
-	v.Apply(QuotaEvent(&quota.QuotaConfig{Role: proto.String("gone")}))
+	v.Apply(QuotaEvent(&quota.QuotaConfig{Role: new("gone")}))
 	var got []string
 	for _, r := range v.Roles() {
 		got = append(got, fmt.Sprintf("%s weight %g frameworks %d guarantee %s limit %s consumed %s allocated %s offered %s reserved %s",
@@ -375,8 +375,8 @@ func TestRolesIncludeDescendantUsage(t *testing.T) {
 }
 
 func quotaOf(role string, cpus float64) *quota.QuotaConfig {
-	amounts := map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(cpus)}}
-	return &quota.QuotaConfig{Role: proto.String(role), Guarantees: amounts, Limits: amounts}
+	amounts := map[string]*mesos.Value_Scalar{"cpus": {Value: new(cpus)}}
+	return &quota.QuotaConfig{Role: new(role), Guarantees: amounts, Limits: amounts}
 }
 
 func TestEmptyEventsDoNotPanic(t *testing.T) {

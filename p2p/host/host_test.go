@@ -95,7 +95,7 @@ func refusal(h host.Hello) (code, text string) {
 }
 
 func hello(cluster string, certificate []byte) host.Hello {
-	return host.Hello{Introduction: identity.Introduction{Cluster: cluster, Certificate: certificate}}
+	return host.Hello{Cluster: cluster, Certificate: certificate}
 }
 
 func TestUnauthenticatedPeerReachesNoHandler(t *testing.T) {

@@ -64,8 +64,8 @@ func resourceManager() (network.ResourceManager, error) {
 		rcmgr.WithConnRateLimiters(&rate.Limiter{
 			NetworkPrefixLimits: []rate.PrefixLimit{{Prefix: loopback4}, {Prefix: loopback6}},
 			SubnetRateLimiter: rate.SubnetLimiter{
-				IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: aSecond, Burst: fromOneAddress}}},
-				IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 64, Limit: rate.Limit{RPS: aSecond, Burst: fromOneAddress}}},
+				IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, RPS: aSecond, Burst: fromOneAddress}},
+				IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 64, RPS: aSecond, Burst: fromOneAddress}},
 				GracePeriod:      time.Minute,
 			},
 		}))

@@ -132,8 +132,7 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 		cancel(context.DeadlineExceeded)
 	}).Stop()
 	_, err := h.Network().DialPeer(ctx, nobody)
-	var other sec.ErrPeerIDMismatch
-	if errors.As(errors.Join(context.Cause(ctx), err), &other) {
+	if other, ok := errors.AsType[sec.ErrPeerIDMismatch](errors.Join(context.Cause(ctx), err)); ok {
 		return other.Actual, nil
 	}
 	return "", cmp.Or(context.Cause(ctx), err)

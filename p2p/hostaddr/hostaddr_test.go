@@ -32,9 +32,9 @@ func TestRankedPrefersTheLANToContainerBridges(t *testing.T) {
 		}
 		return link
 	}
-	bridge := func(name string) netlink.Link { return &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}} }
+	bridge := func(name string) netlink.Link { return &netlink.Bridge{Name: name} }
 	ethernet := func(name string) netlink.Link {
-		return &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: name}, PeerName: name + "-peer"}
+		return &netlink.Veth{Name: name, PeerName: name + "-peer"}
 	}
 	route := func(via string, metric int) {
 		t.Helper()

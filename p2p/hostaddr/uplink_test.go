@@ -15,7 +15,7 @@ func TestPrivateAddressesLeakOnlyThroughAPublicDefaultRoute(t *testing.T) {
 	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
-	link := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "peer"}
+	link := &netlink.Veth{Name: "eth0", PeerName: "peer"}
 	if err := errors.Join(netlink.LinkAdd(link), netlink.LinkSetUp(link)); err != nil {
 		t.Fatal(err)
 	}

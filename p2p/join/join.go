@@ -359,7 +359,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 // proof must not be sent before this check has passed.
 func (j *joiner) verifyMember(ctx context.Context, p peer.ID) (*identity.TrustStore, error) {
 	var theirs host.Hello
-	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: j.token.Cluster()}, Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {
+	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Cluster: j.token.Cluster(), Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {
 		return nil, err
 	}
 	trust, c, err := j.token.VerifyMember(identity.PeerOf(p), theirs.Introduction)

@@ -62,7 +62,7 @@ func newTestCgroup(t testing.TB, name string) *testCgroup {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &testCgroup{t: t, Container: telemetry.Container{ID: name, Cgroups: map[string]string{}}}
+	b := &testCgroup{t: t, ID: name, Cgroups: map[string]string{}}
 	path := filepath.Join("muster", fmt.Sprintf("test-bpf-%d-%s", os.Getpid(), name))
 	b.mkdir("", filepath.Join(tree.mount, path))
 	for _, c := range controllers {

@@ -2,6 +2,7 @@ package cgroup
 
 import (
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -44,9 +45,7 @@ func (s *Source) Remove(id string) {
 func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	s.mu.Lock()
 	groups := make(map[string]*threads, len(s.groups))
-	for id, g := range s.groups {
-		groups[id] = g
-	}
+	maps.Copy(groups, s.groups)
 	s.mu.Unlock()
 
 	samples := make(map[string]telemetry.Sample, len(groups))

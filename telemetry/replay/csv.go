@@ -198,7 +198,7 @@ func (c *csvReader) run(f []string, slot int64) *csvTask {
 		}
 		c.rare++
 	}
-	t = &csvTask{Task: Task{Name: strings.Clone(name), Node: node}, start: slot}
+	t = &csvTask{Name: strings.Clone(name), Node: node, start: slot}
 	c.tasks[t.Name] = t
 	c.order = append(c.order, t)
 	c.cells += taskCells

@@ -7,8 +7,6 @@ import (
 	"os"
 	"os/user"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -118,7 +116,7 @@ func fillDefaults(info *mesos.FrameworkInfo) {
 		if u, err := user.Current(); err == nil {
 			name = u.Username
 		}
-		info.User = proto.String(cmp.Or(name, "root"))
+		info.User = new(cmp.Or(name, "root"))
 	}
 	if host, err := os.Hostname(); err == nil && info.GetHostname() == "" {
 		info.Hostname = &host

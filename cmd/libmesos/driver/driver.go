@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -76,11 +77,9 @@ func (l *lifecycle) transition(to Status, from ...Status) (was Status, turned bo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was = l.status
-	for _, f := range from {
-		if was == f {
-			l.status = to
-			return was, true
-		}
+	if slices.Contains(from, was) {
+		l.status = to
+		return was, true
 	}
 	return was, false
 }

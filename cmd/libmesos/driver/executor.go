@@ -11,7 +11,6 @@ import (
 	"uuid"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/lib/backoff"
 	"muster/node/client"
@@ -39,9 +38,9 @@ const (
 func newExecutor(getenv func(string) string) *executorDriver {
 	return &executorDriver{
 		lifecycle: newLifecycle(), log: logger(slog.LevelInfo), getenv: getenv, out: newOutbox(),
-		framework: &mesos.FrameworkID{Value: proto.String(getenv("MESOS_FRAMEWORK_ID"))},
-		id:        &mesos.ExecutorID{Value: proto.String(getenv("MESOS_EXECUTOR_ID"))},
-		agent:     &mesos.AgentID{Value: proto.String(getenv("MESOS_SLAVE_ID"))},
+		framework: &mesos.FrameworkID{Value: new(getenv("MESOS_FRAMEWORK_ID"))},
+		id:        &mesos.ExecutorID{Value: new(getenv("MESOS_EXECUTOR_ID"))},
+		agent:     &mesos.AgentID{Value: new(getenv("MESOS_SLAVE_ID"))},
 	}
 }
 
@@ -81,7 +80,7 @@ func (d *executorDriver) Call(method string, p Parameters) Status {
 func (d *executorDriver) fillStatus(status *mesos.TaskStatus) {
 	id := uuid.New()
 	status.Uuid = id[:]
-	status.Timestamp = proto.Float64(float64(time.Now().UnixMicro()) / 1e6)
+	status.Timestamp = new(float64(time.Now().UnixMicro()) / 1e6)
 	status.Source = mesos.TaskStatus_SOURCE_EXECUTOR.Enum()
 	status.ExecutorId, status.AgentId = d.id, d.agent
 }

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/lib/backoff"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -70,7 +68,7 @@ func (m *v1Mesos) notify(method string, e *scheduler.Event) *call {
 
 // fail delivers err to the framework as an ERROR event.
 func (m *v1Mesos) fail(err error) {
-	m.notify("received", &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String(err.Error())}})
+	m.notify("received", &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: new(err.Error())}})
 }
 
 // run stays connected to one of the cluster's nodes until the object is closed.

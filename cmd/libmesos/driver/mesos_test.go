@@ -22,7 +22,7 @@ func TestV1MesosForwardsCallsAndEvents(t *testing.T) {
 	t.Cleanup(m.Close)
 	j := watch(t, m, nil)
 	j.expectCallbacks("connected")
-	info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n")}
+	info := &mesos.FrameworkInfo{User: new("u"), Name: new("n")}
 	m.Call("send", parameters(t, subscribe(info)))
 	next[*scheduler.Call](t, n.opened)
 	n.send(subscribed())
@@ -37,12 +37,12 @@ func TestV1MesosForwardsCallsAndEvents(t *testing.T) {
 // A V0Mesos subscribes with the FrameworkInfo that it was created with, and keeps its ID.
 func TestV0MesosKeepsFrameworkInfoAndID(t *testing.T) {
 	n := serve(t)
-	m := New("V0Mesos", parameters(t, &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("made")}, n.url))
+	m := New("V0Mesos", parameters(t, &mesos.FrameworkInfo{User: new("u"), Name: new("made")}, n.url))
 	t.Cleanup(m.Close)
 	j := watch(t, m, nil)
 	for _, known := range []string{"", "f-0"} {
 		j.expectCallbacks("connected")
-		m.Call("send", parameters(t, subscribe(&mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("said")})))
+		m.Call("send", parameters(t, subscribe(&mesos.FrameworkInfo{User: new("u"), Name: new("said")})))
 		if c := next[*scheduler.Call](t, n.opened); c.GetFrameworkId().GetValue() != known || c.GetSubscribe().GetFrameworkInfo().GetName() != "made" {
 			t.Errorf("unexpected SUBSCRIBE call: %v", c)
 		}

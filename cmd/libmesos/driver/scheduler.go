@@ -263,8 +263,8 @@ func (d *schedulerDriver) failed(call *scheduler.Call, err error, unclear bool) 
 	for _, t := range launched(call) {
 		d.callbacks.enqueue(d.statusUpdate(&mesos.TaskStatus{
 			TaskId: t.GetTaskId(), AgentId: t.GetAgentId(), State: &state, Source: mesos.TaskStatus_SOURCE_MASTER.Enum(),
-			Reason: mesos.TaskStatus_REASON_MASTER_DISCONNECTED.Enum(), Message: proto.String(err.Error()),
-			Timestamp: proto.Float64(float64(time.Now().UnixMilli()) / 1000),
+			Reason: mesos.TaskStatus_REASON_MASTER_DISCONNECTED.Enum(), Message: new(err.Error()),
+			Timestamp: new(float64(time.Now().UnixMilli()) / 1000),
 		}))
 	}
 }

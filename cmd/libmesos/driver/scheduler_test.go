@@ -19,11 +19,11 @@ import (
 )
 
 var (
-	framework = &mesos.FrameworkID{Value: proto.String("f-0")}
-	agent     = &mesos.AgentID{Value: proto.String("a")}
-	offered   = &mesos.OfferID{Value: proto.String("o")}
+	framework = &mesos.FrameworkID{Value: new("f-0")}
+	agent     = &mesos.AgentID{Value: new("a")}
+	offered   = &mesos.OfferID{Value: new("o")}
 	filters   = &mesos.Filters{RefuseSeconds: proto.Float64(5)}
-	master    = &mesos.MasterInfo{Id: proto.String("m"), Ip: proto.Uint32(1), Port: proto.Uint32(5050)}
+	master    = &mesos.MasterInfo{Id: new("m"), Ip: proto.Uint32(1), Port: proto.Uint32(5050)}
 )
 
 func subscribed() *scheduler.Event {
@@ -32,7 +32,7 @@ func subscribed() *scheduler.Event {
 
 func offer() *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{
-		Offers: []*mesos.Offer{{Id: offered, FrameworkId: framework, AgentId: agent, Hostname: proto.String("h")}},
+		Offers: []*mesos.Offer{{Id: offered, FrameworkId: framework, AgentId: agent, Hostname: new("h")}},
 	}}
 }
 
@@ -43,13 +43,13 @@ func update(state mesos.TaskState) *scheduler.Event {
 }
 
 func task() *mesos.TaskInfo {
-	return &mesos.TaskInfo{Name: proto.String("t"), TaskId: id("t"), AgentId: agent}
+	return &mesos.TaskInfo{Name: new("t"), TaskId: id("t"), AgentId: agent}
 }
 
 // driverOf starts a scheduler driver that is connected to a node.
 func driverOf(t *testing.T, n *node, implicit bool, act func(*schedulerDriver, string) bool) (*schedulerDriver, *java) {
 	t.Helper()
-	info := &mesos.FrameworkInfo{User: proto.String("me"), Name: proto.String("f")}
+	info := &mesos.FrameworkInfo{User: new("me"), Name: new("f")}
 	d := New("MesosSchedulerDriver", parameters(t, info, n.url, nil, implicit)).(*schedulerDriver)
 	j := watch(t, d, func(method string) bool { return act != nil && act(d, method) })
 	if s := d.Call("start", nil); s != Running {
@@ -187,7 +187,7 @@ func TestSchedulerPassesErrorTextUnchanged(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, nil)
 	next[*scheduler.Call](t, n.opened)
-	n.send(&scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String("Framework has been removed")}})
+	n.send(&scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: new("Framework has been removed")}})
 	if got := <-j.callbacks; got != "error Framework has been removed" {
 		t.Errorf("heard %q", got)
 	}

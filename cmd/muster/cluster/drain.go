@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"muster/cmd/muster/cli"
@@ -140,7 +139,7 @@ func drainCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		call := &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: proto.String(t.ID)}, MarkGone: proto.Bool(gone)}
+		call := &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: new(t.ID)}, MarkGone: new(gone)}
 		if c.Flags().Changed("max-grace") {
 			call.MaxGracePeriod = durationpb.New(grace)
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -101,9 +100,9 @@ func unavailability(start string, length time.Duration) (*mesos.Unavailability, 
 	if err != nil {
 		return nil, err
 	}
-	u := &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(at.UnixNano())}}
+	u := &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: new(at.UnixNano())}}
 	if length > 0 {
-		u.Duration = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(length))}
+		u.Duration = &mesos.DurationInfo{Nanoseconds: new(int64(length))}
 	}
 	return u, nil
 }

@@ -14,7 +14,7 @@ import (
 func TestNodeTableFits120ColumnsAndKeepsNames(t *testing.T) {
 	const name, version, service = "checkout-trondheim-sirkus-017", "0.6.0-dev+735bac9ad", "/retail/point-of-sale/till"
 	n := nodeStatus{
-		NodeView: apitypes.NodeView{Peer: "p", Name: name, Role: "leader", Alive: true, Version: version, Started: time.Now()},
+		Peer: "p", Name: name, Role: "leader", Alive: true, Version: version, Started: time.Now(),
 		tableColumns: tableColumns{nodetable.Row{
 			Pool: "shops-nordics", Labels: []string{"country=no", "ring=pilot", "shop=trondheim-sirkus"},
 			Disk: nodetable.Disk{Used: 91, Size: 100}, Unhealthy: []nodetable.Service{{ID: service}, {ID: service + "2"}},

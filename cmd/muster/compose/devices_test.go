@@ -5,16 +5,14 @@ import (
 
 	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/translate"
-	"muster/node/apitypes"
-	"muster/node/fleet/profile"
 	"muster/node/frameworks/placement"
 )
 
 func TestVolumesGoToTheNodeWithTheDevice(t *testing.T) {
 	u := &update{settings: map[string]*allow.Node{}}
 	for _, name := range []string{"a", "b"} {
-		u.targets = append(u.targets, target{NodeView: apitypes.NodeView{Name: name}, properties: &placement.Node{}})
-		u.settings[name] = &allow.Node{Report: profile.Report{Devices: map[string]bool{"/dev/x": false}}}
+		u.targets = append(u.targets, target{Name: name, properties: &placement.Node{}})
+		u.settings[name] = &allow.Node{Devices: map[string]bool{"/dev/x": false}}
 	}
 	units := []*translate.Unit{{Settings: []allow.Need{{Setting: allow.HostDevices, Value: "/dev/x"}}}}
 	anyNode := func(*placement.Node) bool { return true }

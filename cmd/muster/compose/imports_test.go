@@ -56,7 +56,7 @@ func TestVolumeThatMayHaveDataDoesNotStartEmptyUnasked(t *testing.T) {
 
 func TestLocalEditsWaitForOneOffContainers(t *testing.T) {
 	run := decodeApp(t, `{"id":"/p/a-run-1","instances":1,"labels":{"`+oneOffLabel+`":"run-1"},"tasks":[]}`)
-	v := &storage.Volume{Location: storage.Location{Path: "compose/bind.src"}}
+	v := &storage.Volume{Path: "compose/bind.src"}
 	u := &update{current: (&deployed{services: []*marathon.App{run}}).separateOneOffs(), storage: &storage.State{}}
 	u.storage.Users = map[string]storage.User{"/p/a": {Mounts: map[string]storage.Location{"/src": v.Location}}}
 	err := u.checkEdits(&localEdits{volume: v, changes: []merge.Change{{Path: "f"}}})

@@ -49,10 +49,10 @@ func TestTagIsRedeployedOnlyAfterPushOrPull(t *testing.T) {
 			unit := &translate.Unit{ID: "/p/db", Kind: translate.Service, Definition: map[string]any{
 				"container": map[string]any{"docker": map[string]any{"image": "db"}},
 			}}
-			node := target{NodeView: apitypes.NodeView{Peer: "agent", Confined: c.confined}, properties: &placement.Node{}}
+			node := target{Peer: "agent", Confined: c.confined, properties: &placement.Node{}}
 			u := &update{
 				cmd: &cobra.Command{}, nodes: nodes, current: &deployed{}, inventory: &inventory{},
-				targets: []target{node}, updateFlags: updateFlags{pull: c.pull}, deferredImages: map[string]translate.Image{},
+				targets: []target{node}, pull: c.pull, deferredImages: map[string]translate.Image{},
 				input: translate.Input{ImageVolumes: map[string][]string{}, Images: map[string]translate.Image{}},
 			}
 			u.cmd.SetContext(t.Context())

@@ -88,7 +88,7 @@ func TestConstraintSelectsRestoredCopyOfLostVolume(t *testing.T) {
 	for want, constraints := range map[string][]definition.Constraint{
 		"lost": nil, "restored": {{"hostname", "IS", "restored"}}, "": {{"hostname", "IS", "empty"}},
 	} {
-		v := &storage.Volume{Location: storage.Location{Path: "compose/data"}, Scope: storage.Shared, Node: "lost"}
+		v := &storage.Volume{Path: "compose/data", Scope: storage.Shared, Node: "lost"}
 		u := &update{cmd: &cobra.Command{}, current: &deployed{}, inventory: &inventory{}}
 		u.cmd.SetErr(&strings.Builder{})
 		u.storage = storage.Reconcile(storage.Record{Volumes: []*storage.Volume{v}}, storage.Cluster{Disks: []storage.Disk{
@@ -111,7 +111,7 @@ func TestNewSharedVolumeWaitsForNodesAfterRecovery(t *testing.T) {
 		"known volume":   {knownNode: "here", want: "here"},
 		"excluded node":  {constraints: []definition.Constraint{{"hostname", "UNLIKE", "away"}}, want: "here"},
 	} {
-		v := &storage.Volume{Location: storage.Location{Path: "compose/data"}, Scope: storage.Shared, Node: c.knownNode}
+		v := &storage.Volume{Path: "compose/data", Scope: storage.Shared, Node: c.knownNode}
 		u := &update{
 			current: &deployed{}, inventory: &inventory{awaited: []string{"away"}},
 			targets: []target{{properties: &placement.Node{Host: "here"}}},

@@ -43,7 +43,7 @@ func TestUpdateThatCannotStartLeavesServiceRunning(t *testing.T) {
 		for _, host := range []string{"a", "b"} {
 			view := apitypes.NodeView{Name: host}
 			u.targets = append(u.targets, target{NodeView: view, properties: &placement.Node{Host: host}})
-			u.settings[host] = &allow.Node{Report: profile.Report{Node: host}}
+			u.settings[host] = &allow.Node{Node: host}
 		}
 		if c.permitting != "" {
 			u.settings[c.permitting].Settings = []profile.Setting{{Key: allow.Privileged, Value: "true"}}

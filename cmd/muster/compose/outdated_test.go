@@ -63,7 +63,7 @@ func TestUpdateReplacesOutdatedContainersOnlyOnRequest(t *testing.T) {
 		}
 		u := &update{
 			cmd: &cobra.Command{}, nodes: nodes, selected: c.selected, versions: map[string]int{},
-			updateFlags: updateFlags{dockerFlags: c.flags},
+			dockerFlags: c.flags,
 			current:     &deployed{services: []*marathon.App{service("db", c.db), service("web", c.web)}},
 			project: &translate.Project{
 				Units: []*translate.Unit{db, web}, Items: []translate.Item{{Kind: catalog.Config, Name: "/p/site"}},

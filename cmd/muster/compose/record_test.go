@@ -35,7 +35,7 @@ func TestUnavailableRecordBlocksOnlyWhatNeedsIt(t *testing.T) {
 			}
 		}
 		volumes := []*storage.Volume{{Scope: storage.Shared}}
-		unlisted := &storage.State{Cluster: storage.Cluster{Disks: []storage.Disk{{Err: errUnavailable}}}}
+		unlisted := &storage.State{Disks: []storage.Disk{{Err: errUnavailable}}}
 		check("store", record.store(t.Context(), nodes, storage.Record{Volumes: volumes}), false)
 		check("move", record.store(t.Context(), nodes, storage.Record{Moves: []storage.Move{{}}}), true)
 		check("new volume", record.checkUpdate(&storage.State{}, volumes), false)

@@ -42,7 +42,7 @@ func read(text string, flags ...string) (result, warnings string, err error) {
 }
 
 func TestScalarsKeepTheirTextWhereStringsAreExpected(t *testing.T) {
-	for _, text := range strings.Fields(`1.10 0755 0022 01234 0x1F 0o17 1e3 1234e56 1_000 +1 .5 1. -0 .inf .NaN
+	for text := range strings.FieldsSeq(`1.10 0755 0022 01234 0x1F 0o17 1e3 1234e56 1_000 +1 .5 1. -0 .inf .NaN
 		12345678901234567890123 2024-03-05 2024-03-05T10:00:00Z 12:30 yes No off True FALSE null ~`) {
 		got, _, err := read(fmt.Sprintf("env:\n  %[1]s: %[1]s\nargs:\n- %[1]s\n", text))
 		if want := fmt.Sprintf(`{"args":[%[1]q],"env":{%[1]q:%[1]q}}`, text); err != nil || got != want {

@@ -49,7 +49,7 @@ func awaitRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 	toStderr := *c
 	toStderr.SetOut(c.ErrOrStderr())
-	l := runLogs{Options: logs.Options{Follow: true}, on: &resolve.Selection{}, quiet: true}
+	l := runLogs{Follow: true, on: &resolve.Selection{}, quiet: true}
 	printed := make(chan error)
 	ctx, stopPrinting := context.WithCancel(c.Context())
 	defer stopPrinting()

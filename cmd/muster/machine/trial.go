@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/embedded"
 	"muster/isolate"
@@ -131,7 +130,7 @@ func install(path string, program io.ReaderAt) error {
 }
 
 func noopCommand(program string) *mesos.CommandInfo {
-	return &mesos.CommandInfo{Shell: proto.Bool(false), Value: &program, Arguments: []string{state.Name, "nothing"}}
+	return &mesos.CommandInfo{Shell: new(false), Value: &program, Arguments: []string{state.Name, "nothing"}}
 }
 
 func try(ctx context.Context, driver *runc.Driver, spec isolate.Spec) error {

@@ -9,7 +9,6 @@ import (
 
 	"muster/node/apitypes"
 	"muster/node/feature"
-	"muster/node/netmap"
 	"muster/node/network/diagnose"
 )
 
@@ -20,7 +19,7 @@ func run(t *testing.T, args ...string) (string, error) {
 	identity := diagnose.Identity{Address: netip.MustParseAddr("10.213.0.1"), Site: hostile}
 	status := diagnose.Status{
 		Node: "a", Enabled: true, Identity: identity,
-		Peers:    []diagnose.Peer{{Node: hostile, Identity: identity, Link: diagnose.Link{Path: diagnose.Relayed}}},
+		Peers:    []diagnose.Peer{{Node: hostile, Identity: identity, Path: diagnose.Relayed}},
 		Problems: []diagnose.Problem{{Verdict: diagnose.Warning, What: hostile, Do: hostile}},
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -29,7 +28,7 @@ func run(t *testing.T, args ...string) (string, error) {
 			_ = feature.WriteJSON(w, apitypes.NodesView{Nodes: []apitypes.NodeView{{Peer: "A", Name: "a"}, {Peer: "O", Name: "old"}}})
 		case r.URL.Path == diagnose.ServicesPath:
 			_ = feature.WriteJSON(w, diagnose.ServiceList{Services: []diagnose.Service{{
-				Name: hostile, Backends: []diagnose.Backend{{Backend: netmap.Backend{Task: hostile}}},
+				Name: hostile, Backends: []diagnose.Backend{{Task: hostile}},
 			}}})
 		case node == "*":
 			_ = feature.WriteJSON(w, apitypes.NodeResponses[diagnose.Status]{

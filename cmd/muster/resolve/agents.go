@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/cmd/muster/cli"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -29,7 +27,7 @@ type Target struct {
 }
 
 // AgentID returns the agent's ID as a protobuf message.
-func (t Target) AgentID() *mesos.AgentID { return &mesos.AgentID{Value: proto.String(t.ID)} }
+func (t Target) AgentID() *mesos.AgentID { return &mesos.AgentID{Value: new(t.ID)} }
 
 // Identifiers returns the names and IDs by which the agent's node can be selected.
 func (t Target) Identifiers() apitypes.NodeIdentifiers {

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/apitypes"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -45,9 +43,9 @@ func TestIsDownMatchesAgentHostAndIP(t *testing.T) {
 		id   *mesos.MachineID
 		down bool
 	}{
-		{&mesos.MachineID{Ip: proto.String("10.0.0.1")}, true}, {&mesos.MachineID{Hostname: proto.String("H1")}, true},
-		{&mesos.MachineID{Hostname: proto.String("h1"), Ip: proto.String("10.0.0.1")}, true}, {&mesos.MachineID{Hostname: proto.String("h1"), Ip: proto.String("10.0.0.2")}, false},
-		{&mesos.MachineID{Ip: proto.String("10.0.0.2")}, false}, {&mesos.MachineID{Hostname: proto.String("h2")}, false},
+		{&mesos.MachineID{Ip: new("10.0.0.1")}, true}, {&mesos.MachineID{Hostname: new("H1")}, true},
+		{&mesos.MachineID{Hostname: new("h1"), Ip: new("10.0.0.1")}, true}, {&mesos.MachineID{Hostname: new("h1"), Ip: new("10.0.0.2")}, false},
+		{&mesos.MachineID{Ip: new("10.0.0.2")}, false}, {&mesos.MachineID{Hostname: new("h2")}, false},
 	} {
 		if isDown([]*mesos.MachineID{c.id}, n) != c.down {
 			t.Errorf("%v: isDown = %v", c.id, !c.down)
@@ -60,10 +58,10 @@ func TestIsDownMatchesAgentHostAndIP(t *testing.T) {
 
 func TestRevocableResourcesDoNotOvercommitAgent(t *testing.T) {
 	cpus := func(v float64, revocable *mesos.Resource_RevocableInfo) *mesos.Resource {
-		return &mesos.Resource{Name: proto.String("cpus"), Scalar: &mesos.Value_Scalar{Value: &v}, Revocable: revocable}
+		return &mesos.Resource{Name: new("cpus"), Scalar: &mesos.Value_Scalar{Value: &v}, Revocable: revocable}
 	}
 	revocable := &mesos.Resource_RevocableInfo{}
-	agent := &master.Response_GetAgents_Agent{Active: proto.Bool(true), TotalResources: []*mesos.Resource{cpus(2, nil)},
+	agent := &master.Response_GetAgents_Agent{Active: new(true), TotalResources: []*mesos.Resource{cpus(2, nil)},
 		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, revocable)}} // the revocable pool has shrunk since these were allocated
 	if state := AgentState(agent); state != "" {
 		t.Errorf("AgentState() = %s, want an empty state", state)

@@ -58,9 +58,9 @@ func reserveCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			reservation := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String(role)}
+			reservation := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new(role)}
 			if principal != "" {
-				reservation.Principal = proto.String(principal)
+				reservation.Principal = new(principal)
 			}
 			reserved, err := want.Reserve(reservation)
 			if err != nil {
@@ -168,6 +168,6 @@ func parseResources(text string) (resource.Set, error) {
 
 func sized(r *mesos.Resource, amount float64) *mesos.Resource {
 	c := proto.CloneOf(r)
-	c.Scalar = &mesos.Value_Scalar{Value: proto.Float64(amount)}
+	c.Scalar = &mesos.Value_Scalar{Value: new(amount)}
 	return c
 }

@@ -4,9 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
-	"muster/cmd/muster/resolve"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -36,14 +33,14 @@ func TestParseResources(t *testing.T) {
 func TestPortsAreFoundInReservations(t *testing.T) {
 	by := func(principal, text string) resource.Set {
 		s, err := parsed(t, text).Reserve(&mesos.Resource_ReservationInfo{
-			Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: &principal,
+			Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("web"), Principal: &principal,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return s
 	}
-	h := agentResources{Target: resolve.Target{ID: "S1"}, total: parsed(t, "cpus:4;ports:[1-9]").Add(by("ann", "cpus:2;ports:[10-19]")).Add(by("bob", "cpus:1;ports:[20-29]"))}
+	h := agentResources{ID: "S1", total: parsed(t, "cpus:4;ports:[1-9]").Add(by("ann", "cpus:2;ports:[10-19]")).Add(by("bob", "cpus:1;ports:[20-29]"))}
 	h.used = by("ann", "ports:[10-10]")
 	found, err := reservations(h, "web", parsed(t, "cpus:2.5;ports:[18-21]"))
 	if err != nil {

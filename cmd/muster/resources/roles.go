@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -133,7 +132,7 @@ func quotaSetCommand() *cobra.Command {
 			if guarantee == "" && limit == "" {
 				return fmt.Errorf("specify --guarantee, --limit or both, such as --limit cpus:4,mem:4096; to remove the quota, run `muster role quota rm %s`", args[0])
 			}
-			config := &quota.QuotaConfig{Role: proto.String(args[0])}
+			config := &quota.QuotaConfig{Role: new(args[0])}
 			var err error
 			if config.Guarantees, err = parseAmounts(guarantee); err != nil {
 				return fmt.Errorf("--guarantee: %w", err)
@@ -146,7 +145,7 @@ func quotaSetCommand() *cobra.Command {
 			}
 			if _, err := nodes.Master(c.Context(), &master.Call{
 				Type:        master.Call_UPDATE_QUOTA.Enum(),
-				UpdateQuota: &master.Call_UpdateQuota{Force: proto.Bool(force), QuotaConfigs: []*quota.QuotaConfig{config}},
+				UpdateQuota: &master.Call_UpdateQuota{Force: new(force), QuotaConfigs: []*quota.QuotaConfig{config}},
 			}); err != nil {
 				return err
 			}
@@ -190,7 +189,7 @@ func parseAmounts(text string) (map[string]*mesos.Value_Scalar, error) {
 	}
 	out := map[string]*mesos.Value_Scalar{}
 	for name, milli := range limits.All {
-		out[name] = &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / resource.Milli)}
+		out[name] = &mesos.Value_Scalar{Value: new(float64(milli) / resource.Milli)}
 	}
 	return out, nil
 }
@@ -199,7 +198,7 @@ func quotaRemoveCommand() *cobra.Command {
 	c := cli.Command("rm ROLE", "Remove the quota of a role", cli.ExactlyOneArg("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if _, err := nodes.Master(c.Context(), &master.Call{
-				Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String(args[0])},
+				Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: new(args[0])},
 			}); err != nil {
 				return err
 			}
@@ -218,7 +217,7 @@ func weightCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("weight: %q is not a number", args[1])
 			}
-			info := &mesos.WeightInfo{Role: proto.String(args[0]), Weight: proto.Float64(weight)}
+			info := &mesos.WeightInfo{Role: new(args[0]), Weight: new(weight)}
 			if _, err := nodes.Master(c.Context(), &master.Call{
 				Type: master.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: &master.Call_UpdateWeights{WeightInfos: []*mesos.WeightInfo{info}},
 			}); err != nil {

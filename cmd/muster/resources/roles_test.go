@@ -36,7 +36,7 @@ func TestMisspeltResourcesOfAQuotaAreFound(t *testing.T) {
 		Guarantees: map[string]*mesos.Value_Scalar{"cpus": one, "bandwith": one, "licences": one},
 		Limits:     map[string]*mesos.Value_Scalar{"cpu": one, "mem": one, "disk": one, "gpus": one},
 	}
-	agents := []*master.Response_GetAgents_Agent{{TotalResources: []*mesos.Resource{{Name: proto.String("licences")}, {Name: proto.String("cpus")}}}}
+	agents := []*master.Response_GetAgents_Agent{{TotalResources: []*mesos.Resource{{Name: new("licences")}, {Name: new("cpus")}}}}
 	if got, want := resolve.UnknownResources(q, agents), []string{"bandwith", "cpu"}; !slices.Equal(got, want) {
 		t.Errorf("found %v, want %v", got, want)
 	}

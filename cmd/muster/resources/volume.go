@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -74,11 +73,11 @@ func volumeCreateCommand() *cobra.Command {
 				return err
 			}
 			volume.Disk = &mesos.Resource_DiskInfo{
-				Persistence: &mesos.Resource_DiskInfo_Persistence{Id: proto.String(id)},
-				Volume:      &mesos.Volume{ContainerPath: proto.String(cmp.Or(path, id)), Mode: mesos.Volume_RW.Enum()},
+				Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(id)},
+				Volume:      &mesos.Volume{ContainerPath: new(cmp.Or(path, id)), Mode: mesos.Volume_RW.Enum()},
 			}
 			if principal != "" {
-				volume.Disk.Persistence.Principal = proto.String(principal)
+				volume.Disk.Persistence.Principal = new(principal)
 			}
 			return changeVolume(c, nodes, h, volume, "created", &master.Call{
 				Type:          master.Call_CREATE_VOLUMES.Enum(),
@@ -162,7 +161,7 @@ func resize(h agentResources, volume *mesos.Resource, size float64) (*master.Cal
 		return nil, fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster task list`", id, h.label())
 	case size < has:
 		return &master.Call{Type: master.Call_SHRINK_VOLUME.Enum(), ShrinkVolume: &master.Call_ShrinkVolume{
-			AgentId: h.AgentID(), Volume: volume, Subtract: &mesos.Value_Scalar{Value: proto.Float64(has - size)},
+			AgentId: h.AgentID(), Volume: volume, Subtract: &mesos.Value_Scalar{Value: new(has - size)},
 		}}, nil
 	}
 	addition := sized(volume, size-has)

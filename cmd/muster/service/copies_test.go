@@ -13,7 +13,6 @@ import (
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/storage"
-	"muster/node/volumes/backups"
 )
 
 func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
@@ -40,9 +39,9 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 	incomplete.Instance, incomplete.Deleted, incomplete.Incomplete = id(6), time.Unix(5, 0), true
 	onNodes = append(onNodes, incomplete)
 	stored := []mover.StoredBackup{
-		{Location: "/b/new", Backup: backups.Backup{Time: time.Unix(30, 0), Verified: true}},
-		{Location: "s3://b/shop2", Backup: backups.Backup{Time: time.Unix(30, 0), Node: "shop2"}},
-		{Location: "s3://b/shop3", Backup: backups.Backup{Time: time.Unix(30, 0), Node: "shop3", Verified: true}},
+		{Location: "/b/new", Time: time.Unix(30, 0), Verified: true},
+		{Location: "s3://b/shop2", Time: time.Unix(30, 0), Node: "shop2"},
+		{Location: "s3://b/shop3", Time: time.Unix(30, 0), Node: "shop3", Verified: true},
 	}
 	var got []string
 	for _, v := range mergeCopies(sets, onNodes, stored) {

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
@@ -13,7 +11,7 @@ import (
 func TestFrameworksAreFoundByIDAndName(t *testing.T) {
 	framework := func(id, name string) *master.Response_GetFrameworks_Framework {
 		return &master.Response_GetFrameworks_Framework{FrameworkInfo: &mesos.FrameworkInfo{
-			Id: &mesos.FrameworkID{Value: proto.String(id)}, Name: proto.String(name)}}
+			Id: &mesos.FrameworkID{Value: new(id)}, Name: new(name)}}
 	}
 	all := &master.Response_GetFrameworks{
 		Frameworks:          []*master.Response_GetFrameworks_Framework{framework("ab-0000", "web"), framework("ab-0001", "db"), framework("cd-0010", "db")},

@@ -9,7 +9,6 @@ import (
 	"os/signal"
 
 	"golang.org/x/term"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/node/client"
@@ -31,7 +30,7 @@ func makeRawTerminal() (*mesos.ContainerInfo, func(), error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("failed to put the terminal in raw mode: %w", err)
 	}
-	size := &mesos.TTYInfo_WindowSize{Rows: proto.Uint32(uint32(rows)), Columns: proto.Uint32(uint32(columns))}
+	size := &mesos.TTYInfo_WindowSize{Rows: new(uint32(rows)), Columns: new(uint32(columns))}
 	info := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{WindowSize: size}}
 	return info, func() { _ = term.Restore(fd, before) }, nil // fails only if the terminal is gone
 }

@@ -232,7 +232,7 @@ var errTasksKilled = errors.New("interrupted: the tasks were killed")
 // run subscribes and returns when all tasks have terminated.
 func (r *run) run(ctx context.Context) error {
 	info := &mesos.FrameworkInfo{
-		User: &r.o.owner, Name: proto.String(r.o.frameworkName()), Roles: []string{r.o.role},
+		User: &r.o.owner, Name: new(r.o.frameworkName()), Roles: []string{r.o.role},
 		FailoverTimeout: proto.Float64(60),
 	}
 	for _, c := range []mesos.FrameworkInfo_Capability_Type{

@@ -43,7 +43,7 @@ func TestRunKeepsSubscribingToANodeWithoutALeader(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	healthy, err := proto.Marshal(&master.Response{
-		Type: master.Response_GET_HEALTH.Enum(), GetHealth: &master.Response_GetHealth{Healthy: proto.Bool(true)},
+		Type: master.Response_GET_HEALTH.Enum(), GetHealth: &master.Response_GetHealth{Healthy: new(true)},
 	})
 	if err != nil {
 		t.Fatal(err)

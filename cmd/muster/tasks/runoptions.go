@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -138,14 +136,14 @@ func taskName(word string) string {
 }
 
 func (o runOptions) command() (*mesos.CommandInfo, error) {
-	c := &mesos.CommandInfo{Shell: proto.Bool(o.shell)}
+	c := &mesos.CommandInfo{Shell: new(o.shell)}
 	if o.user != "" {
 		c.User = &o.user
 	}
 	if o.shell {
-		c.Value = proto.String(strings.Join(o.argv, " "))
+		c.Value = new(strings.Join(o.argv, " "))
 	} else if len(o.argv) > 0 {
-		c.Value, c.Arguments = proto.String(o.argv[0]), o.argv
+		c.Value, c.Arguments = new(o.argv[0]), o.argv
 	}
 	for _, pair := range o.env {
 		name, value, ok := strings.Cut(pair, "=")

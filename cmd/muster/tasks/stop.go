@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -279,7 +278,7 @@ func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos
 	known = slices.Concat(known, all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
 	t := s.outcome(known)
 	if t == nil && err == nil && away == nil && !s.isActive(known) {
-		status := &mesos.TaskStatus{Message: proto.String("it has stopped, but its final status is no longer known")}
+		status := &mesos.TaskStatus{Message: new("it has stopped, but its final status is no longer known")}
 		t = &mesos.Task{State: mesos.TaskState_TASK_UNKNOWN.Enum(), Statuses: []*mesos.TaskStatus{status}}
 	}
 	return t, away

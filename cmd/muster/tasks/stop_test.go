@@ -6,8 +6,6 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
 	"muster/node/client"
@@ -20,7 +18,7 @@ func TestStopReportsTheStoppedTaskWhenItsIDIsReused(t *testing.T) {
 		status := &mesos.TaskStatus{
 			Timestamp: &at, ContainerStatus: &mesos.ContainerStatus{ContainerId: &mesos.ContainerID{Value: &container}},
 		}
-		return &mesos.Task{TaskId: &mesos.TaskID{Value: proto.String("t")}, State: &state, Statuses: []*mesos.TaskStatus{status}}
+		return &mesos.Task{TaskId: &mesos.TaskID{Value: new("t")}, State: &state, Statuses: []*mesos.TaskStatus{status}}
 	}
 	finished, neverStarted := task(mesos.TaskState_TASK_FINISHED, "c1", 1), task(mesos.TaskState_TASK_FAILED, "", 2)
 	running, killed := task(mesos.TaskState_TASK_RUNNING, "c2", 3), task(mesos.TaskState_TASK_KILLED, "c2", 4)

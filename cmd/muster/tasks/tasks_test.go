@@ -3,8 +3,6 @@ package tasks
 import (
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -13,10 +11,10 @@ func TestTaskListShowsStatusMessages(t *testing.T) {
 		status     *mesos.TaskStatus
 		state, why string
 	}{
-		{&mesos.TaskStatus{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: proto.Bool(true)}, "RUNNING", ""},
-		{&mesos.TaskStatus{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: proto.Bool(false), Message: proto.String("refused")}, "RUNNING, unhealthy", "refused"},
-		{&mesos.TaskStatus{State: mesos.TaskState_TASK_FAILED.Enum(), Healthy: proto.Bool(false), Message: proto.String("no image\n\tx:1")}, "FAILED", "no image x:1"},
-		{&mesos.TaskStatus{State: mesos.TaskState_TASK_FINISHED.Enum(), Message: proto.String("status 0")}, "FINISHED", ""},
+		{&mesos.TaskStatus{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: new(true)}, "RUNNING", ""},
+		{&mesos.TaskStatus{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: new(false), Message: new("refused")}, "RUNNING, unhealthy", "refused"},
+		{&mesos.TaskStatus{State: mesos.TaskState_TASK_FAILED.Enum(), Healthy: new(false), Message: new("no image\n\tx:1")}, "FAILED", "no image x:1"},
+		{&mesos.TaskStatus{State: mesos.TaskState_TASK_FINISHED.Enum(), Message: new("status 0")}, "FINISHED", ""},
 	} {
 		task := &mesos.Task{State: c.status.State, Statuses: []*mesos.TaskStatus{{State: mesos.TaskState_TASK_STARTING.Enum()}, c.status}}
 		if state, why := taskState(task), statusMessage(task); state != c.state || why != c.why {
@@ -29,7 +27,7 @@ func TestTaskListShowsStatusMessages(t *testing.T) {
 }
 
 func TestEmptyLogShowsTaskState(t *testing.T) {
-	task := &mesos.Task{State: mesos.TaskState_TASK_FAILED.Enum(), Statuses: []*mesos.TaskStatus{{Message: proto.String("no image x:1")}}}
+	task := &mesos.Task{State: mesos.TaskState_TASK_FAILED.Enum(), Statuses: []*mesos.TaskStatus{{Message: new("no image x:1")}}}
 	if got, want := describeEmptyLog(task, "stdout"), "stdout is empty; the task is FAILED: no image x:1 (try --stderr)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

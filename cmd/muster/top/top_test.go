@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/offers/mesos"
@@ -34,7 +32,7 @@ func example(t *testing.T) *ClusterUsage {
 			Unreachable: []apitypes.UnreachableNode{{Node: "away", Reason: "node away is silent"}},
 		},
 		&master.Response_GetAgents{Agents: []*master.Response_GetAgents_Agent{{
-			AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String("S1")}}, TotalResources: has("cpus:8;mem:4096"), AllocatedResources: has("cpus:3;mem:544"),
+			AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S1")}}, TotalResources: has("cpus:8;mem:4096"), AllocatedResources: has("cpus:3;mem:544"),
 		}}})
 }
 

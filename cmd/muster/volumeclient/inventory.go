@@ -71,7 +71,7 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 	for _, n := range all.Nodes {
 		for _, v := range n.Volumes {
 			out.Volumes = append(out.Volumes, Stored{
-				TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node, host: n.Host,
+				Volume: v, Node: n.Node, host: n.Host,
 			})
 		}
 		for _, e := range n.Trash {

@@ -43,7 +43,7 @@ func TestCopyOfGroupVolumeIsNamedByItsPath(t *testing.T) {
 func TestPlaceholderIsOmittedOnlyIfItsVolumeIsElsewhere(t *testing.T) {
 	volume := func(name, node string, placeholder bool) Stored {
 		v := apitypes.Volume{Kind: apitypes.GroupVolume, Owner: "/shop", ID: name, Placeholder: placeholder}
-		return Stored{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: node}
+		return Stored{Volume: v, Node: node}
 	}
 	all := inventory{Volumes: []Stored{volume("logs", "a", true), volume("logs", "b", false), volume("new", "c", true)}}
 	all.omitPlaceholders()

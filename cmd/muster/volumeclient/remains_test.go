@@ -10,7 +10,7 @@ import (
 
 func groupEntry(name, entry string) Stored {
 	volume := apitypes.Volume{Kind: apitypes.GroupVolume, Owner: "/shop", ID: name}
-	return Stored{Node: "a", host: "a", TrashEntry: apitypes.TrashEntry{Volume: volume, Entry: entry}}
+	return Stored{Node: "a", host: "a", Volume: volume, Entry: entry}
 }
 
 func TestCopyOfGroupVolumeMatchesOnlyItsOwnTrashEntry(t *testing.T) {

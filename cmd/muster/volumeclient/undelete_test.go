@@ -13,7 +13,7 @@ import (
 func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
 	var all inventory
 	add := func(entry, service, instance, path string, index int) {
-		v := Stored{Node: "n", TrashEntry: apitypes.TrashEntry{Entry: entry, Index: &index}}
+		v := Stored{Node: "n", Entry: entry, Index: &index}
 		v.Kind, v.Owner, v.Instance, v.ID = apitypes.ServiceVolume, service, instance, "s#"+path+"#"+instance
 		all.Volumes = append(all.Volumes, v)
 	}
@@ -49,7 +49,7 @@ func TestUndeleteFailsWhileAVolumeOfTheServiceAwaitsDeletion(t *testing.T) {
 
 func TestUndeleteSelectsAStandbyCopyOnlyIfNamedOrTheLastCopy(t *testing.T) {
 	entry := func(name, service string, generation uint64, index *int) Stored {
-		v := Stored{TrashEntry: apitypes.TrashEntry{Entry: name, Index: index}}
+		v := Stored{Entry: name, Index: index}
 		v.Kind, v.Owner, v.Instance, v.ID, v.Generation = apitypes.ServiceVolume, service, name, name, generation
 		return v
 	}

@@ -45,7 +45,7 @@ type overloadRun struct {
 
 // Run returns an error if the update does not finish, or if the leader's queue does not drain.
 func (w Overload) Run() (Load, error) {
-	f := &overloadRun{fleetRun{Fleet: Fleet{Sites: w.Sites, Services: 1}}, max(1, w.Sites/10)}
+	f := &overloadRun{fleetRun{Sites: w.Sites, Services: 1}, max(1, w.Sites/10)}
 	f.cluster = newCluster(func(*mesos.TaskInfo) mesos.TaskState { return mesos.TaskState_TASK_RUNNING })
 	f.cores = float64(w.Sites) // the first deployment is not measured
 	instances := w.Sites + f.replicas

@@ -67,7 +67,7 @@ func (y *year) startFeatures(t *testing.T) {
 		images: images.NewCatalog(terms, nil, slog.New(slog.DiscardHandler)),
 	}
 	y.call(func() error {
-		_, err := y.users.Add(y.ctx, users.AddRequest{Name: "admin", Grant: acl.Grant{Role: acl.Admin}})
+		_, err := y.users.Add(y.ctx, users.AddRequest{Name: "admin", Role: acl.Admin})
 		return err
 	})
 }
@@ -117,7 +117,7 @@ func (y *year) logIn() {
 	name := fmt.Sprintf("person%09d", y.nextSerial())
 	y.call(func() error {
 		_, err := y.users.SignIn(y.ctx, users.SignIn{
-			Name: name, Grant: acl.Grant{Role: acl.Viewer}, TTL: 8 * time.Hour,
+			Name: name, Role: acl.Viewer, TTL: 8 * time.Hour,
 			Origin: users.Origin{Provider: "company", Rule: "staff", Subject: name},
 		})
 		return err

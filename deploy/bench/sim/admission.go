@@ -71,8 +71,8 @@ func (w Admission) admit(ctx context.Context, leader *master.Master) (time.Durat
 			return 0, err
 		}
 		if err := up.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: &protocol.Register{
-			Agent:       &mesos.AgentInfo{Hostname: proto.String(fmt.Sprintf("host-%d.example.org", i)), Resources: res.Proto()},
-			Incarnation: proto.String("i"), HttpAddress: proto.String("10.0.0.1:5051"),
+			Agent:       &mesos.AgentInfo{Hostname: new(fmt.Sprintf("host-%d.example.org", i)), Resources: res.Proto()},
+			Incarnation: new("i"), HttpAddress: new("10.0.0.1:5051"),
 		}}}); err != nil {
 			return 0, err
 		}
@@ -148,7 +148,7 @@ func (q *quorum) start(ctx context.Context, n int, dir string) (*master.Master, 
 		}}, v, nil)
 		if i == 0 {
 			first, leader = v, m
-			op := &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: proto.String("c"), Name: proto.String("c")}}}
+			op := &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: new("c"), Name: new("c")}}}
 			if err := v.Bootstrap(op); err != nil {
 				return nil, err
 			}

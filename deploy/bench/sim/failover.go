@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -83,7 +81,7 @@ func (w Failover) start(events func(*protocol.ViewEvent)) (*failoverRun, error) 
 	r.total, r.each = total.Proto(), each.Allocate("*").Proto()
 	facts := registry.NewState()
 	for i := range w.Frameworks {
-		op := &registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{Framework: r.framework(i), SessionId: proto.String("s")}}}
+		op := &registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{Framework: r.framework(i), SessionId: new("s")}}}
 		if err := facts.Apply(op); err != nil {
 			return nil, err
 		}
@@ -104,29 +102,29 @@ func frameworkName(i int) string { return fmt.Sprintf("f-%04d", i) }
 func agentName(i int) string { return fmt.Sprintf("a-S%d", i) }
 
 func (r *failoverRun) agent(i int) *mesos.AgentInfo {
-	return &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String(agentName(i))}, Hostname: proto.String(agentName(i)), Resources: r.total}
+	return &mesos.AgentInfo{Id: &mesos.AgentID{Value: new(agentName(i))}, Hostname: new(agentName(i)), Resources: r.total}
 }
 
 func (r *failoverRun) framework(i int) *mesos.FrameworkInfo {
-	name := proto.String(frameworkName(i))
-	return &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: name}, User: proto.String("u"), Name: name, FailoverTimeout: proto.Float64(1e6)}
+	name := new(frameworkName(i))
+	return &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: name}, User: new("u"), Name: name, FailoverTimeout: new(1e6)}
 }
 
 // registration returns the Register message of agent i.
 func (r *failoverRun) registration(i int) *protocol.AgentToMaster {
-	reg := &protocol.Register{Agent: r.agent(i), HttpAddress: proto.String("10.0.0.1:5051")}
+	reg := &protocol.Register{Agent: r.agent(i), HttpAddress: new("10.0.0.1:5051")}
 	framework := func(j int) *mesos.FrameworkID {
-		return &mesos.FrameworkID{Value: proto.String(frameworkName((i + j) % r.workload.Frameworks))}
+		return &mesos.FrameworkID{Value: new(frameworkName((i + j) % r.workload.Frameworks))}
 	}
 	for j := range r.workload.Tasks {
 		reg.Tasks = append(reg.Tasks, &mesos.Task{
-			Name: proto.String("t"), TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprintf("t-%d-%d", i, j))}, FrameworkId: framework(j),
+			Name: new("t"), TaskId: &mesos.TaskID{Value: new(fmt.Sprintf("t-%d-%d", i, j))}, FrameworkId: framework(j),
 			AgentId: reg.Agent.Id, State: mesos.TaskState_TASK_RUNNING.Enum(), Resources: r.each,
 		})
 	}
 	for j := range r.workload.CompletedTasks {
 		reg.Ended = append(reg.Ended, &protocol.Reconcile_Task{
-			FrameworkId: framework(j), TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprintf("e-%d-%d", i, j))},
+			FrameworkId: framework(j), TaskId: &mesos.TaskID{Value: new(fmt.Sprintf("e-%d-%d", i, j))},
 		})
 	}
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: reg}}
@@ -138,10 +136,10 @@ func (r *failoverRun) history(i int) *protocol.AgentToMaster {
 	for j := range min(r.workload.CompletedTasks, r.wanted) {
 		state := mesos.TaskState_TASK_FINISHED.Enum()
 		h.Tasks = append(h.Tasks, &mesos.Task{
-			Name: proto.String("t"), TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprintf("e-%d-%d", i, j))},
-			FrameworkId: &mesos.FrameworkID{Value: proto.String(frameworkName((i + j) % r.workload.Frameworks))},
-			AgentId:     &mesos.AgentID{Value: proto.String(agentName(i))}, State: state, Resources: r.each,
-			Statuses: []*mesos.TaskStatus{{State: state, Timestamp: proto.Float64(float64(1_600_000_000 + i*100 + j))}},
+			Name: new("t"), TaskId: &mesos.TaskID{Value: new(fmt.Sprintf("e-%d-%d", i, j))},
+			FrameworkId: &mesos.FrameworkID{Value: new(frameworkName((i + j) % r.workload.Frameworks))},
+			AgentId:     &mesos.AgentID{Value: new(agentName(i))}, State: state, Resources: r.each,
+			Statuses: []*mesos.TaskStatus{{State: state, Timestamp: new(float64(1_600_000_000 + i*100 + j))}},
 		})
 	}
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: h}}

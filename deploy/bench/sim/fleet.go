@@ -101,7 +101,7 @@ func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Serv
 			}
 		}
 		if err := up.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: &protocol.Register{
-			Agent: &mesos.AgentInfo{Id: a.id, Hostname: &a.host, Resources: a.total}, Incarnation: proto.String("i"), HttpAddress: proto.String("10.0.0.1:5051"), Tasks: runs,
+			Agent: &mesos.AgentInfo{Id: a.id, Hostname: &a.host, Resources: a.total}, Incarnation: new("i"), HttpAddress: new("10.0.0.1:5051"), Tasks: runs,
 			Capabilities: []*mesos.AgentInfo_Capability{{Type: mesos.AgentInfo_Capability_MULTI_ROLE.Enum()}},
 		}}}); err != nil {
 			return err
@@ -126,7 +126,7 @@ func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Serv
 var steps = []mesos.TaskStatus{
 	serviceSteps: {State: mesos.TaskState_TASK_STARTING.Enum()},
 	{State: mesos.TaskState_TASK_RUNNING.Enum()},
-	{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: proto.Bool(true)},
+	{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: new(true)},
 	{},
 	jobSteps: {State: mesos.TaskState_TASK_RUNNING.Enum()},
 	{State: mesos.TaskState_TASK_FINISHED.Enum()},
@@ -173,7 +173,7 @@ func (a *simAgent) handle(m *protocol.MasterToAgent) {
 func (a *simAgent) sendUpdate(framework *mesos.FrameworkID, task *mesos.TaskID, step int) {
 	s := proto.CloneOf(&steps[step])
 	s.TaskId, s.AgentId, s.Source = task, a.id, mesos.TaskStatus_SOURCE_EXECUTOR.Enum()
-	s.Uuid, s.Timestamp = make([]byte, 16), proto.Float64(float64(time.Now().UnixMilli())/1e3)
+	s.Uuid, s.Timestamp = make([]byte, 16), new(float64(time.Now().UnixMilli())/1e3)
 	s.Uuid[0] = byte(step)
 	_ = a.up.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{FrameworkId: framework, Status: s, LatestState: s.State}}}) // fails only after the leader has stopped
 }

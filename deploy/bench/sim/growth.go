@@ -81,8 +81,8 @@ func (w Growth) start() (*growthRun, error) {
 	r.do(offers.GatewayConnected{Link: growthGateway})
 	for i := range w.Frameworks {
 		r.do(r.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
-			SessionId: proto.String(sessionName(i)), Call: &scheduler.Call{
-				FrameworkId: &mesos.FrameworkID{Value: proto.String(frameworkName(i))}, Type: scheduler.Call_SUBSCRIBE.Enum(),
+			SessionId: new(sessionName(i)), Call: &scheduler.Call{
+				FrameworkId: &mesos.FrameworkID{Value: new(frameworkName(i))}, Type: scheduler.Call_SUBSCRIBE.Enum(),
 				Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: r.framework(i)},
 			},
 		}}}))
@@ -154,10 +154,10 @@ func (r *growthRun) spread(i, n int) int { return i * (r.workload.Agents / n) % 
 func (r *growthRun) taskStatus(i int) []offers.Input {
 	agent := r.spread(i, 64)
 	return []offers.Input{offers.FromAgent{Link: agentLink(agent), Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
-		FrameworkId: &mesos.FrameworkID{Value: proto.String(frameworkName(agent % r.workload.Frameworks))},
+		FrameworkId: &mesos.FrameworkID{Value: new(frameworkName(agent % r.workload.Frameworks))},
 		Status: &mesos.TaskStatus{
-			TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprintf("t-%d-0", agent))}, State: mesos.TaskState_TASK_RUNNING.Enum(),
-			AgentId: &mesos.AgentID{Value: proto.String(agentName(agent))}, Timestamp: proto.Float64(1), Uuid: fmt.Appendf(nil, "uuid-%011d", i),
+			TaskId: &mesos.TaskID{Value: new(fmt.Sprintf("t-%d-0", agent))}, State: mesos.TaskState_TASK_RUNNING.Enum(),
+			AgentId: &mesos.AgentID{Value: new(agentName(agent))}, Timestamp: proto.Float64(1), Uuid: fmt.Appendf(nil, "uuid-%011d", i),
 		},
 	}}}}}
 }
@@ -177,9 +177,9 @@ func (r *growthRun) acceptOffer(i int) []offers.Input {
 			OfferIds: []*mesos.OfferID{{Value: &o.id}},
 			Operations: []*mesos.Offer_Operation{{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{
 				TaskInfos: []*mesos.TaskInfo{{
-					Name: proto.String("t"), TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprint("new", i))},
-					AgentId: &mesos.AgentID{Value: proto.String(agentName(agent))}, Resources: r.each,
-					Command: &mesos.CommandInfo{Value: proto.String("true")},
+					Name: new("t"), TaskId: &mesos.TaskID{Value: new(fmt.Sprint("new", i))},
+					AgentId: &mesos.AgentID{Value: new(agentName(agent))}, Resources: r.each,
+					Command: &mesos.CommandInfo{Value: new("true")},
 				}},
 			}}},
 		},
@@ -189,7 +189,7 @@ func (r *growthRun) acceptOffer(i int) []offers.Input {
 func (r *growthRun) agentAdded(i int) []offers.Input {
 	l := agentLink(r.workload.Agents + i)
 	return []offers.Input{offers.AgentConnected{Link: l}, offers.FromAgent{Link: l, Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{
-		Register: &protocol.Register{Agent: &mesos.AgentInfo{Hostname: proto.String(fmt.Sprint("new", i)), Resources: r.total}},
+		Register: &protocol.Register{Agent: &mesos.AgentInfo{Hostname: new(fmt.Sprint("new", i)), Resources: r.total}},
 	}}}}
 }
 
@@ -198,8 +198,8 @@ func (r *growthRun) agentAdded(i int) []offers.Input {
 func (r *growthRun) agentLost(i int) []offers.Input {
 	r.calls++
 	return []offers.Input{r.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: &protocol.Operate{
-		CallId: proto.Uint64(r.calls), Call: &operator.Call{Type: operator.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &operator.Call_MarkAgentGone{
-			AgentId: &mesos.AgentID{Value: proto.String(agentName(r.spread(i, 64)))},
+		CallId: new(r.calls), Call: &operator.Call{Type: operator.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &operator.Call_MarkAgentGone{
+			AgentId: &mesos.AgentID{Value: new(agentName(r.spread(i, 64)))},
 		}},
 	}}})}
 }
@@ -215,7 +215,7 @@ func (r *growthRun) call(o *offered, call *scheduler.Call) offers.Input {
 	r.calls++
 	call.FrameworkId = &mesos.FrameworkID{Value: &o.framework}
 	return r.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
-		CallId: proto.Uint64(r.calls), SessionId: &o.session, Call: call,
+		CallId: new(r.calls), SessionId: &o.session, Call: call,
 	}}})
 }
 

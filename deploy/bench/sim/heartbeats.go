@@ -80,8 +80,8 @@ func (w Heartbeats) RunAgents(ctx context.Context, leader string, ready func()) 
 	}
 	for i := range w.Agents {
 		a := &heartbeatAgent{h: h, register: &protocol.Register{
-			Agent:       &mesos.AgentInfo{Hostname: proto.String(fmt.Sprintf("host-%d.example.org", i)), Resources: res.Proto()},
-			Incarnation: proto.String("i"), HttpAddress: proto.String("10.0.0.1:5051"),
+			Agent:       &mesos.AgentInfo{Hostname: new(fmt.Sprintf("host-%d.example.org", i)), Resources: res.Proto()},
+			Incarnation: new("i"), HttpAddress: new("10.0.0.1:5051"),
 		}}
 		a.uplink = link.NewUplink[*protocol.AgentToMaster, *protocol.MasterToAgent](fmt.Sprint("agent-", i), "agent/1", fixed{link.Leadership{Peer: leader, Term: 1}}, dial, nil, nil)
 		running.Go(func() { _ = a.uplink.Run(links, a) })

@@ -148,7 +148,7 @@ func (w Interference) begin(ctx context.Context, running *sync.WaitGroup) (*load
 	}
 	for i := range w.Frameworks {
 		session := fmt.Sprint("s", i)
-		call := &scheduler.Call{FrameworkId: &mesos.FrameworkID{Value: proto.String(frameworkName(i))}, Type: scheduler.Call_SUBSCRIBE.Enum(),
+		call := &scheduler.Call{FrameworkId: &mesos.FrameworkID{Value: new(frameworkName(i))}, Type: scheduler.Call_SUBSCRIBE.Enum(),
 			Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: r.framework(i)}}
 		if err := l.up.Receive(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{SessionId: &session, Call: call}}}); err != nil {
 			return nil, err

@@ -6,8 +6,6 @@ import (
 	"net"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/api/browse"
 	"muster/node/api/files"
@@ -42,7 +40,7 @@ func (w WebUI) Serve(ctx context.Context, l net.Listener) error {
 		w.change(ctx, s)
 	}()
 	defer func() { stop(); <-changing }()
-	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("sim")}}
+	cfg := api.Config{Version: &mesos.VersionInfo{Version: new("sim")}}
 	members := w.members()
 	pages := browse.New(browse.Config{Snapshot: s.replica.Snapshot, Members: func() []browse.Member { return members }})
 	h := masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), views{s.replica}, files.New(nil, "", nil), metrics.New(),
@@ -75,7 +73,7 @@ func (w WebUI) change(ctx context.Context, s *StateRun) {
 				old := s.run.registration(i).GetRegister().GetTasks()[j]
 				status := &mesos.TaskStatus{
 					TaskId: old.TaskId, State: old.State,
-					Timestamp: proto.Float64(float64(now.UnixMilli()) / 1e3), Healthy: proto.Bool(next%50 != 0),
+					Timestamp: new(float64(now.UnixMilli()) / 1e3), Healthy: new(next%50 != 0),
 				}
 				old.Statuses = []*mesos.TaskStatus{status}
 				s.replica.Apply(view.TaskEvent(old, status, false))

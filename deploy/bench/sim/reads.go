@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
@@ -87,7 +85,7 @@ func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("there i
 
 // reader returns an API handler that serves read requests from the given view of the cluster state.
 func reader(v masterapi.Views) http.Handler {
-	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("sim")}}
+	cfg := api.Config{Version: &mesos.VersionInfo{Version: new("sim")}}
 	return masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), v, files.New(nil, "", nil), metrics.New(), nil)
 }
 

@@ -44,7 +44,7 @@ func TestStateResponseIsComplete(t *testing.T) {
 func TestDeclinedResourcesAreReofferedDuringReads(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	report, err := Interference{Failover: Failover{Agents: 100, Tasks: 2, Frameworks: 20}, Interval: time.Millisecond, Duration: 200 * time.Millisecond, Rounds: 5}.Run(ctx)
+	report, err := Interference{Agents: 100, Tasks: 2, Frameworks: 20, Interval: time.Millisecond, Duration: 200 * time.Millisecond, Rounds: 5}.Run(ctx)
 	alone, read := slices.Concat(report.Baseline...), slices.Concat(report.Read...)
 	if err != nil || len(alone) != 200 || len(read) != 200 || report.Reads == 0 {
 		t.Fatalf("got %d samples without readers, %d with readers, %d reads and error %v; want 200, 200 and some reads",

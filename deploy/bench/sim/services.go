@@ -86,7 +86,7 @@ func (r *ServicesRun) vote() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.quorum.Bootstrap(&registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: proto.String("c"), Name: proto.String("c")}}}); err != nil {
+	if err := r.quorum.Bootstrap(&registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: new("c"), Name: new("c")}}}); err != nil {
 		return err
 	}
 	ended := make(chan error, 1)

@@ -45,7 +45,7 @@ func processCPU(b *testing.B) time.Duration {
 // measures the first read, for which the follower must fetch the whole state, and a later read after 1,000 tasks have
 // changed. The CPU time includes both nodes.
 func BenchmarkViewLink(b *testing.B) {
-	s, err := State{Failover: Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}}.Start()
+	s, err := State{Agents: 10_000, Tasks: 10, Frameworks: 100}.Start()
 	if err != nil {
 		b.Fatal(err)
 	}

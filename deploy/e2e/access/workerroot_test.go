@@ -126,7 +126,7 @@ func checkUserThroughWorker(worker, other *e2e.Node, dir string) {
 			t.Errorf("GET %s: %v", path, err)
 		}
 	}
-	for _, report := range strings.Fields("usage oversubscription images volumes disks quorum network network/links") {
+	for report := range strings.FieldsSeq("usage oversubscription images volumes disks quorum network network/links") {
 		var all struct{ Nodes, Unreachable []any }
 		if err := api.GetJSON(t.Context(), "/muster/v1/"+report+"?node=*", &all); err != nil || len(all.Nodes) != 3 {
 			t.Errorf("%s of all nodes: got %d, %v, %v", report, len(all.Nodes), all.Unreachable, err)

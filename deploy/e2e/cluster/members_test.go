@@ -9,8 +9,6 @@ import (
 	"syscall"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -195,7 +193,7 @@ func TestNodeChangesNameAndRole(t *testing.T) {
 	if names := membersOf(leader); !slices.Contains(names, "renamed") {
 		t.Errorf("members: %v", names)
 	}
-	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("left")}, nil); err != nil {
+	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: new("left")}, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.AwaitState(mesos.TaskState_TASK_KILLED, "left")

@@ -29,7 +29,7 @@ func checkedImage(t *testing.T, version string) v1.Image {
 	files := []registry.File{
 		{Name: "bin/busybox", Body: string(busybox)}, {Name: "raw/grep", Body: string(busybox), Xattrs: netRaw},
 	}
-	for _, applet := range strings.Fields("sh cat hostname sleep stat") {
+	for applet := range strings.FieldsSeq("sh cat hostname sleep stat") {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
 	return registry.Image(t, v1.Config{

@@ -140,7 +140,7 @@ func (s *differentialSuite) loadImages(t *testing.T, docker *e2e.Docker) {
 	for target, names := range map[string]string{
 		"busybox": "sh ash cat echo env false id ls pwd sleep test touch true wget", "probe": "curl nginx printenv",
 	} {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			files = append(files, registry.File{Name: "bin/" + name, Link: target, Type: tar.TypeSymlink})
 		}
 	}

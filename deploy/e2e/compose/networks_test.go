@@ -71,7 +71,7 @@ func relayImage(t *testing.T) string {
 		e2e.NoError(t, err)
 		files = append(files, registry.File{Name: path[1:], Body: string(body)})
 	}
-	for _, applet := range strings.Fields("sh nc ping wget") {
+	for applet := range strings.FieldsSeq("sh nc ping wget") {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
 	config := v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{nginx, "-e", "stderr", "-c", "/nginx.conf"}}

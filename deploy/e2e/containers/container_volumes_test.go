@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -66,12 +64,12 @@ func TestVolumesOfContainers(t *testing.T) {
 		volumeAt("conf", mesos.Volume_RO, hostPath(conf)),
 		volumeAt("/new-of-task", mesos.Volume_RW, hostPath(data+"/new/deep")),
 		volumeAt("/own-of-task", mesos.Volume_RW, &mesos.Volume_Source{Type: mesos.Volume_Source_SANDBOX_PATH.Enum(),
-			SandboxPath: &mesos.Volume_Source_SandboxPath{Type: mesos.Volume_Source_SandboxPath_SELF.Enum(), Path: proto.String("own")}}),
+			SandboxPath: &mesos.Volume_Source_SandboxPath{Type: mesos.Volume_Source_SandboxPath_SELF.Enum(), Path: new("own")}}),
 		volumeAt("key", mesos.Volume_RO, &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(),
 			Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte("hush\n")}}}),
 		volumeAt("/scratch-of-task", mesos.Volume_RW, &mesos.Volume_Source{Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(),
-			DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: proto.String("tmpfs"), Name: proto.String("scratch")}}),
-	), func(info *mesos.TaskInfo) { info.Command.User = proto.String("nobody") })
+			DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new("tmpfs"), Name: new("scratch")}}),
+	), func(info *mesos.TaskInfo) { info.Command.User = new("nobody") })
 	f.AwaitTerminal("all")
 	out := d.AwaitSandboxFile(f.ID(), "all", "stdout")
 	if s := f.Status("all"); s.GetState() != mesos.TaskState_TASK_FINISHED || !strings.HasSuffix(out, "/new-of-task\nhi\n400 nobody\nhush\ntmpfs\ndone\n") {

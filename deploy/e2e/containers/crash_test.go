@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
@@ -148,11 +147,11 @@ func (k *crashTest) try(verb string, pod bool) (id string) {
 	container := mesosImage(k.image)
 	container.Volumes = []*mesos.Volume{volumeAt("/side", mesos.Volume_RW, hostPath(k.side))}
 	info := imageTask(o, id, container, "/look", "cat", "payload", "--", "append", "/side/"+id, "ran", "--", verb)
-	info.Command.Value = proto.String("/look")
+	info.Command.Value = new("/look")
 	info.Command.Uris = []*mesos.CommandInfo_URI{{Value: &k.uri}}
 	op := e2e.LaunchPodOperation(o, "pod", info)
 	if !pod {
-		container.NetworkInfos = []*mesos.NetworkInfo{{Name: proto.String("muster")}}
+		container.NetworkInfos = []*mesos.NetworkInfo{{Name: new("muster")}}
 		op = client.Launch(info)
 	}
 	if err := k.f.Session.Accept(k.Context(), 0, []*mesos.OfferID{o.GetId()}, op); err != nil {

@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
 	"muster/node/client"
@@ -51,7 +49,7 @@ func TestDeadShims(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartCluster(t, 1)
 	d := c.Nodes[0]
-	f := e2e.Subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Checkpoint = proto.Bool(true) })
+	f := e2e.Subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Checkpoint = new(true) })
 	pids, nested := f.LaunchEveryKind(t, d, "-1")
 	killShim(d, f.Status("parent-1").GetContainerStatus().GetContainerId().Nested("child"))
 	waited := `{"type":"WAIT_CONTAINER","wait_container":{"container_id":` + nested + `}}`
@@ -78,7 +76,7 @@ func TestDeadShims(t *testing.T) {
 	d.MustStart()
 	c.AwaitLeader()
 	again := e2e.Subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) {
-		info.Id, info.Checkpoint = f.Session.FrameworkID(), proto.Bool(true)
+		info.Id, info.Checkpoint = f.Session.FrameworkID(), new(true)
 	})
 	expectLost(again, pids, "plain-2", "custom-2", "parent-2")
 	d.AwaitContainersRemoved()

@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
 	"muster/node/client"
@@ -69,8 +67,8 @@ func TestFetchedArchiveIsCached_Long(t *testing.T) {
 	f := e2e.Subscribe(t, d, client.Protobuf, nil)
 	with := func(value string) func(*mesos.TaskInfo) {
 		return func(info *mesos.TaskInfo) {
-			info.Command.User = proto.String("nobody")
-			info.Command.Uris = []*mesos.CommandInfo_URI{{Value: &value, Cache: proto.Bool(true)}}
+			info.Command.User = new("nobody")
+			info.Command.Uris = []*mesos.CommandInfo_URI{{Value: &value, Cache: new(true)}}
 		}
 	}
 	good := server.URL + "/tools.tar.gz#sha256=" + hex.EncodeToString(sum[:])
@@ -120,7 +118,7 @@ func TestFetchedArchiveIsCached_Long(t *testing.T) {
 	d.AwaitSandboxFile(f.ID(), "wrong", "stderr", "its sha256 is")
 	f.LaunchOne("stuck", "true", with(server.URL+"/stuck"))
 	f.AwaitState(mesos.TaskState_TASK_STARTING, "stuck")
-	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("stuck")}, nil); err != nil {
+	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: new("stuck")}, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.AwaitState(mesos.TaskState_TASK_KILLED, "stuck")
@@ -136,9 +134,9 @@ func TestFetchedFileCanBeMounted(t *testing.T) {
 	defer server.Close()
 	f := e2e.Subscribe(t, e2e.StartCluster(t, 1).Nodes[0], client.Protobuf, nil)
 	f.LaunchOne("mounts", `test "$(cat /tmp/app.conf)" = fetched`, func(info *mesos.TaskInfo) {
-		info.Command.Uris = []*mesos.CommandInfo_URI{{Value: proto.String(server.URL + "/app.conf")}}
+		info.Command.Uris = []*mesos.CommandInfo_URI{{Value: new(server.URL + "/app.conf")}}
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
-			HostPath: proto.String("app.conf"), ContainerPath: proto.String("/tmp/app.conf"),
+			HostPath: new("app.conf"), ContainerPath: new("/tmp/app.conf"),
 			Mode: mesos.Volume_RO.Enum(),
 		}}}
 	})

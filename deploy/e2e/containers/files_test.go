@@ -49,7 +49,7 @@ func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 	f := e2e.Subscribe(t, d, client.JSON, nil)
 	with := func(info *mesos.TaskInfo) {
 		disk := proto.CloneOf(info.GetResources()[0])
-		disk.Name, disk.Scalar = proto.String("disk"), &mesos.Value_Scalar{Value: proto.Float64(8)}
+		disk.Name, disk.Scalar = new("disk"), &mesos.Value_Scalar{Value: proto.Float64(8)}
 		info.Resources = append(info.Resources, disk)
 	}
 	f.RunTask("modest", "head -c 4194304 /dev/urandom > f; sleep 1000", with)

@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
-	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
@@ -23,8 +22,8 @@ import (
 // imageTask returns a task that runs its image's entrypoint.
 func imageTask(o *mesos.Offer, id string, c *mesos.ContainerInfo, arguments ...string) *mesos.TaskInfo {
 	t := e2e.ShellTask(o, id, "")
-	t.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Arguments: arguments, Environment: &mesos.Environment{
-		Variables: []*mesos.Environment_Variable{{Name: proto.String("OWN"), Value: proto.String("task")}},
+	t.Command = &mesos.CommandInfo{Shell: new(false), Arguments: arguments, Environment: &mesos.Environment{
+		Variables: []*mesos.Environment_Variable{{Name: new("OWN"), Value: new("task")}},
 	}}
 	t.Container = c
 	return t
@@ -94,7 +93,7 @@ func TestTasksRunImages(t *testing.T) {
 	// Point the tag at a new image. Only tasks that disable the image cache must get the new image.
 	r.Push("tests/look:1", registry.LookImage(t, v1.Config{Entrypoint: []string{"/look", "moved"}}))
 	fresh := mesosImage(full)
-	fresh.GetMesos().GetImage().Cached = proto.Bool(false)
+	fresh.GetMesos().GetImage().Cached = new(false)
 	r.RequireAuth("ann:s3cret")
 	private := func(account string) *mesos.ContainerInfo {
 		c := mesosImage(r.Host + "/private/look:1")
@@ -107,7 +106,7 @@ func TestTasksRunImages(t *testing.T) {
 	fresh.GetMesos().GetImage().GetDocker().Config = private("ann:s3cret").GetMesos().GetImage().GetDocker().GetConfig()
 	// Try invalid credentials first, because any task can use an image once it has been pulled.
 	run(of("wrong", private("ann:wr0ng")), of("nobody", private("")),
-		of("privileged", &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &full, Privileged: proto.Bool(true)}}))
+		of("privileged", &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &full, Privileged: new(true)}}))
 	f.AwaitState(mesos.TaskState_TASK_FAILED, "wrong", "nobody", "privileged")
 	run(of("fresh", fresh), of("saved", mesosImage("saved:2")), of("right", private("ann:s3cret")))
 	f.AwaitState(mesos.TaskState_TASK_FINISHED, "fresh", "saved", "right")
@@ -148,7 +147,7 @@ func TestTasksRunImages(t *testing.T) {
 	}
 	g := e2e.Subscribe(t, d, client.JSON, nil)
 	o, mighty := g.TakeOffer(d.IP), dockerImage(full, "cap-drop=SYS_TIME")
-	mighty.GetDocker().Privileged = proto.Bool(true)
+	mighty.GetDocker().Privileged = new(true)
 	g.ApplyOperations(o, client.Launch(imageTask(o, "mighty", mighty, "--", "cat", "/proc/self/status", "--", "attempt", "mount", "--", "attempt", "set the clock")))
 	g.AwaitState(mesos.TaskState_TASK_FINISHED, "mighty")
 	if out := d.AwaitSandboxFile(g.ID(), "mighty", "stdout", "clock: "); !strings.Contains(out, "NoNewPrivs:\t0\n") || !strings.Contains(out, "mount: done\n") || !strings.Contains(out, "clock: EPERM\n") {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
 	"muster/isolate/isolatetest/registry"
@@ -27,11 +26,11 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	image := registry.New(t).Push("tests/look:1", registry.LookImage(t, v1.Config{}))
 	links := interfaces(t)
 	f := e2e.Subscribe(t, d, client.Protobuf, nil)
-	own := e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("muster")})
+	own := e2e.InNetworks(&mesos.NetworkInfo{Name: new("muster")})
 	f.LaunchOne("networked", "sleep 1000", own, func(info *mesos.TaskInfo) {
 		info.Container.Volumes = []*mesos.Volume{volumeAt("key", mesos.Volume_RO, &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(),
 			Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte("hush\n")}}}),
-			{ContainerPath: proto.String("/tool"), Mode: mesos.Volume_RW.Enum(), Image: mesosImage(image).GetMesos().GetImage()}}
+			{ContainerPath: new("/tool"), Mode: mesos.Volume_RW.Enum(), Image: mesosImage(image).GetMesos().GetImage()}}
 	})
 	f.LaunchPod("pod", map[string]string{"a": "sleep 1000", "b": "sleep 1000"}, e2e.WithSharedDir)
 	f.LaunchOne("custom", "", e2e.WithCustomExecutor(t, "e"))

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -201,7 +199,7 @@ func badOperatorCalls(t *testing.T, d *e2e.Node) {
 func unknownTasks(n int) *scheduler.Call {
 	list := make([]*scheduler.Call_Reconcile_Task, n)
 	for i := range list {
-		list[i] = &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: proto.String(strings.Repeat("x", 200))}}
+		list[i] = &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: new(strings.Repeat("x", 200))}}
 	}
 	return &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{Tasks: list}}
 }

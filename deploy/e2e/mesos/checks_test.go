@@ -46,11 +46,11 @@ func checksOverTheNetwork(t *testing.T, d *e2e.Node) {
 	port, code := startHTTPServer(t)
 	f.RunTask("web", "sleep 1000", func(info *mesos.TaskInfo) {
 		info.HealthCheck = &mesos.HealthCheck{
-			Type: mesos.HealthCheck_HTTP.Enum(), Http: &mesos.HealthCheck_HTTPCheckInfo{Port: &port, Path: proto.String("/health")},
-			DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(0.2), GracePeriodSeconds: proto.Float64(5), ConsecutiveFailures: proto.Uint32(2),
+			Type: mesos.HealthCheck_HTTP.Enum(), Http: &mesos.HealthCheck_HTTPCheckInfo{Port: &port, Path: new("/health")},
+			DelaySeconds: proto.Float64(0), IntervalSeconds: new(0.2), GracePeriodSeconds: proto.Float64(5), ConsecutiveFailures: proto.Uint32(2),
 		}
 		info.Check = &mesos.CheckInfo{
-			Type: mesos.CheckInfo_TCP.Enum(), Tcp: &mesos.CheckInfo_Tcp{Port: &port}, DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(0.2),
+			Type: mesos.CheckInfo_TCP.Enum(), Tcp: &mesos.CheckInfo_Tcp{Port: &port}, DelaySeconds: proto.Float64(0), IntervalSeconds: new(0.2),
 		}
 	})
 	awaitStatus(f, "web", "healthy, and its port open", func(s *mesos.TaskStatus) bool {
@@ -74,12 +74,12 @@ func checksByCommand(t *testing.T, d *e2e.Node) {
 	f.RunTask("job", "sleep 1000", func(info *mesos.TaskInfo) {
 		info.Check = &mesos.CheckInfo{
 			Type:         mesos.CheckInfo_COMMAND.Enum(),
-			Command:      &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: proto.String(`test -e ready -a "$MESOS_TASK_ID" = job`)}},
-			DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(0.2),
+			Command:      &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: new(`test -e ready -a "$MESOS_TASK_ID" = job`)}},
+			DelaySeconds: proto.Float64(0), IntervalSeconds: new(0.2),
 		}
 		info.HealthCheck = &mesos.HealthCheck{
-			Type: mesos.HealthCheck_COMMAND.Enum(), Command: &mesos.CommandInfo{Value: proto.String("if [ -e stuck ]; then sleep 1001; fi")},
-			DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(0.2), TimeoutSeconds: proto.Float64(1),
+			Type: mesos.HealthCheck_COMMAND.Enum(), Command: &mesos.CommandInfo{Value: new("if [ -e stuck ]; then sleep 1001; fi")},
+			DelaySeconds: proto.Float64(0), IntervalSeconds: new(0.2), TimeoutSeconds: proto.Float64(1),
 			GracePeriodSeconds: proto.Float64(0), ConsecutiveFailures: proto.Uint32(1),
 		}
 	})

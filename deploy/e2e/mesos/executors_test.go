@@ -109,7 +109,7 @@ func TestExecutorAuthenticatesWithToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range strings.Split(string(env), "\x00") {
+	for v := range strings.SplitSeq(string(env), "\x00") {
 		if token, ok := strings.CutPrefix(v, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN="); ok {
 			if code, _, text := e2e.Send(t, http.MethodPost, url, e2e.Headers("Authorization", "Bearer "+token), strings.NewReader(call)); code != http.StatusForbidden {
 				t.Errorf("call with another executor's token: got %d %q, want 403", code, text)

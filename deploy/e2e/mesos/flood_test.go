@@ -75,7 +75,7 @@ func burst(t *testing.T, f *e2e.Framework) {
 	const n = 40_000
 	call := unknownTasks(n)
 	for i, task := range call.GetReconcile().GetTasks() {
-		task.TaskId = &mesos.TaskID{Value: proto.String(fmt.Sprint("t", i))}
+		task.TaskId = &mesos.TaskID{Value: new(fmt.Sprint("t", i))}
 	}
 	if err := f.Session.Call(t.Context(), call); err != nil {
 		t.Fatal(err)

@@ -8,8 +8,6 @@ import (
 	"syscall"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -26,7 +24,7 @@ func hostile(t *testing.T, d *e2e.Node) {
 	abstract(t, d)
 
 	for _, user := range []string{"root", "nobody"} {
-		as := func(info *mesos.TaskInfo) { info.Command.User = proto.String(user) }
+		as := func(info *mesos.TaskInfo) { info.Command.User = new(user) }
 		start := func(name, command string) string {
 			id := name + "-of-" + user
 			f.RunTask(id, command, as)

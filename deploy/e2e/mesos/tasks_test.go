@@ -22,10 +22,10 @@ func userAndEnvironment(t *testing.T, d *e2e.Node) {
 	f := e2e.Subscribe(t, d, client.Protobuf, nil)
 	f.LaunchOne("who", "", func(info *mesos.TaskInfo) {
 		info.Command = &mesos.CommandInfo{
-			Value: proto.String(`id -un; pwd; echo "$GREETING, $0"; touch mine; test -w /etc && echo writes; cat /proc/self/status; env`),
-			User:  proto.String("nobody"),
+			Value: new(`id -un; pwd; echo "$GREETING, $0"; touch mine; test -w /etc && echo writes; cat /proc/self/status; env`),
+			User:  new("nobody"),
 			Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{
-				{Name: proto.String("GREETING"), Value: proto.String("good day\tto 'you'")},
+				{Name: new("GREETING"), Value: new("good day\tto 'you'")},
 			}},
 		}
 	})
@@ -40,11 +40,11 @@ func userAndEnvironment(t *testing.T, d *e2e.Node) {
 		t.Error("a task was able to write to /etc, which should be read-only")
 	}
 	f.LaunchOne("argv", "", func(info *mesos.TaskInfo) {
-		info.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/bin/echo"), Arguments: []string{"echo", "$HOME", "a  b"}}
+		info.Command = &mesos.CommandInfo{Shell: new(false), Value: new("/bin/echo"), Arguments: []string{"echo", "$HOME", "a  b"}}
 	})
 	f.AwaitState(mesos.TaskState_TASK_FINISHED, "argv")
 	d.AwaitSandboxFile(f.ID(), "argv", "stdout", "$HOME a  b\n")
-	f.LaunchOne("stranger", "true", func(info *mesos.TaskInfo) { info.Command.User = proto.String("no such user") })
+	f.LaunchOne("stranger", "true", func(info *mesos.TaskInfo) { info.Command.User = new("no such user") })
 	f.AwaitState(mesos.TaskState_TASK_FAILED, "stranger")
 	if m := f.Status("stranger").GetMessage(); !strings.Contains(m, "no such user") {
 		t.Errorf("unexpected status message %q", m)
@@ -68,7 +68,7 @@ func killing(t *testing.T, d *e2e.Node) {
 	f := e2e.Subscribe(t, d, client.Protobuf, nil)
 	grace := func(s time.Duration) func(*mesos.TaskInfo) {
 		return func(info *mesos.TaskInfo) {
-			info.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(s))}}
+			info.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(s))}}
 		}
 	}
 	f.RunTask("polite", "trap 'echo bye; exit 0' TERM; echo ready; while :; do sleep 0.05; done", grace(e2e.Timeout))
@@ -78,7 +78,7 @@ func killing(t *testing.T, d *e2e.Node) {
 	deaf := e2e.AwaitUsage(t, d, "deaf")["deaf"].PID
 	begun := time.Now()
 	for _, id := range []string{"polite", "deaf"} {
-		if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: proto.String(id)}, nil); err != nil {
+		if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: new(id)}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -95,7 +95,7 @@ func killing(t *testing.T, d *e2e.Node) {
 	}
 	d.AwaitSandboxFile(f.ID(), "polite", "stdout", "bye")
 	gone(t, deaf)
-	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("nobody")}, nil); err != nil {
+	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: new("nobody")}, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.AwaitState(mesos.TaskState_TASK_UNKNOWN, "nobody")

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
 	"muster/node/client"
@@ -35,7 +33,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed_Long(t *testing.T) {
 	leader := c.AwaitLeader()
 	for _, d := range []*e2e.Node{leader, c.OtherNode(leader)} {
 		named := func(name string) func(*mesos.FrameworkInfo) {
-			return func(info *mesos.FrameworkInfo) { info.Name, info.Principal = proto.String(name), proto.String(name) }
+			return func(info *mesos.FrameworkInfo) { info.Name, info.Principal = new(name), new(name) }
 		}
 		noisy, quiet := e2e.Subscribe(t, d, client.Protobuf, named("noisy")), e2e.Subscribe(t, d, client.JSON, named("quiet"))
 		flood := make(chan struct{})

@@ -89,7 +89,7 @@ func TestLaunchBurstDoesNotBlockOtherFrameworks_Long(t *testing.T) {
 	var tasks []*mesos.TaskInfo
 	for i := range 200 {
 		one := e2e.ShellTask(o, fmt.Sprint("burst-", i), "true")
-		one.Resources[0].Scalar.Value, one.Resources[1].Scalar.Value = proto.Float64(0.001), proto.Float64(8)
+		one.Resources[0].Scalar.Value, one.Resources[1].Scalar.Value = new(0.001), proto.Float64(8)
 		ids, tasks = append(ids, one.GetName()), append(tasks, one)
 	}
 	if err := bursts.Session.Accept(t.Context(), 3600, []*mesos.OfferID{o.GetId()}, client.Launch(tasks...)); err != nil {

@@ -34,9 +34,9 @@ func TestVolumeOutlivesTasksDaemonAndLeader_Long(t *testing.T) {
 	cpus, volume := e2e.ReservedResource("keeper", "cpus", 0.1), e2e.PersistentVolume("keeper", "v1", 16)
 	writes := e2e.ShellTask(o, "writes", "echo kept > data/file; cat data/file")
 	writes.Resources = []*mesos.Resource{cpus, e2e.ReservedResource("keeper", "mem", 32), volume}
-	f.ApplyOperations(o, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: proto.String("reserve")},
+	f.ApplyOperations(o, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: new("reserve")},
 		Reserve: &mesos.Offer_Operation_Reserve{Resources: []*mesos.Resource{cpus, e2e.ReservedResource("keeper", "mem", 32), e2e.ReservedResource("keeper", "disk", 16)}}},
-		&mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Id: &mesos.OperationID{Value: proto.String("create")},
+		&mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Id: &mesos.OperationID{Value: new("create")},
 			Create: &mesos.Offer_Operation_Create{Volumes: []*mesos.Resource{volume}}},
 		&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{writes}}})
 	f.AwaitState(mesos.TaskState_TASK_FINISHED, "writes")

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/e2e"
 	"muster/deploy/testbed/hosts"
 	"muster/node/client"
@@ -26,13 +24,13 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	all := e2e.StartMachines(t, nil, "koeln", "bonn")
 	e2e.AwaitLeader(t, all)
 	f := e2e.Subscribe(t, all[0].Node, client.Protobuf, func(info *mesos.FrameworkInfo) {
-		info.Name = proto.String("shop")
+		info.Name = new("shop")
 	})
 	f.LaunchAt("bonn", "web", "exec sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, "web")
 	const look = "until getent ahostsv4 web.shop.mesos; do sleep 0.1; done; exec sleep 1000"
 	f.LaunchAt("koeln", "host", look)
-	f.LaunchAt("koeln", "own", look, e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("muster")}))
+	f.LaunchAt("koeln", "own", look, e2e.InNetworks(&mesos.NetworkInfo{Name: new("muster")}))
 	for _, task := range []string{"host", "own"} {
 		e2e.Await(t, task+" to find the web", func() bool { return strings.Contains(all[0].RunWithInput("", "task", "logs", task), all[1].Address) })
 	}
@@ -68,10 +66,10 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	e2e.FormCluster(t, all)
 	e2e.AwaitLeader(t, all)
 	f := e2e.Subscribe(t, all[0].Node, client.Protobuf, func(info *mesos.FrameworkInfo) {
-		info.Name = proto.String("shop")
+		info.Name = new("shop")
 	})
 	f.LaunchAt("bonn", "web", "exec sleep 1000")
-	f.LaunchAt("bonn", "bridged", "exec sleep 1000", e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("muster")}))
+	f.LaunchAt("bonn", "bridged", "exec sleep 1000", e2e.InNetworks(&mesos.NetworkInfo{Name: new("muster")}))
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, "web", "bridged")
 
 	// Restart the daemon so that it sees the new device immediately. A running daemon would take a minute to notice it.

@@ -23,7 +23,7 @@ import (
 func withPorts(begin, end uint64) func(*mesos.TaskInfo) {
 	return func(info *mesos.TaskInfo) {
 		info.Resources = append(info.Resources, &mesos.Resource{
-			Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), AllocationInfo: info.Resources[0].AllocationInfo,
+			Name: new("ports"), Type: mesos.Value_RANGES.Enum(), AllocationInfo: info.Resources[0].AllocationInfo,
 			Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: &begin, End: &end}}},
 		})
 	}
@@ -101,7 +101,7 @@ func TestTasksInContainerNetworks_Long(t *testing.T) {
 
 func mappedPort(t *testing.T, d *e2e.Node, f *e2e.Framework, other isolatetest.OtherHost) {
 	f.RunTask("web", serverCommand(80, "web"), withPorts(31000, 31000), e2e.InNetworks(&mesos.NetworkInfo{
-		Name:         proto.String("muster"),
+		Name:         new("muster"),
 		PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
 	}))
 	d.AwaitSandboxFile(f.ID(), "web", "stdout", "serving")
@@ -131,7 +131,7 @@ func mappedPort(t *testing.T, d *e2e.Node, f *e2e.Framework, other isolatetest.O
 	// Another container can reach the task, but not the host's loopback listeners.
 	gateway := strings.TrimSuffix(address, address[strings.LastIndex(address, "."):]) + ".1"
 	f.LaunchOne("peer", clientCommand("10.9.0.1:31000", address+":80", d.API(), "127.0.0.1:5050", gateway+":5050", "10.9.0.1:5051")+"; cat /etc/hosts",
-		e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("muster")}))
+		e2e.InNetworks(&mesos.NetworkInfo{Name: new("muster")}))
 	f.AwaitState(mesos.TaskState_TASK_FINISHED, "peer")
 	out := d.AwaitSandboxFile(f.ID(), "peer", "stdout", "5051: ")
 	if strings.Count(out, ": web to ") != 2 || strings.Count(out, ": no: ") != 4 {
@@ -142,7 +142,7 @@ func mappedPort(t *testing.T, d *e2e.Node, f *e2e.Framework, other isolatetest.O
 		t.Errorf("/state does not report %s: %v", address, err)
 	}
 	f.LaunchOne("second", "true", withPorts(31001, 31001), e2e.InNetworks(&mesos.NetworkInfo{
-		Name:         proto.String("muster"),
+		Name:         new("muster"),
 		PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
 	}))
 	f.AwaitState(mesos.TaskState_TASK_FAILED, "second")
@@ -152,14 +152,14 @@ func mappedPort(t *testing.T, d *e2e.Node, f *e2e.Framework, other isolatetest.O
 }
 
 func podNetworks(t *testing.T, d *e2e.Node, f *e2e.Framework) {
-	own := &mesos.NetworkInfo{Name: proto.String("muster")}
+	own := &mesos.NetworkInfo{Name: new("muster")}
 	o := f.TakeOffer("")
 	first, second, apart := e2e.ShellTask(o, "first", "hostname; hostname -I"), e2e.ShellTask(o, "second", "hostname; hostname -I"), e2e.ShellTask(o, "apart", "hostname; hostname -I")
 	e2e.InNetworks(own)(apart)
-	apart.Container.Hostname = proto.String("apart")
+	apart.Container.Hostname = new("apart")
 	op := e2e.LaunchPodOperation(o, "pod", first, second, apart)
 	op.GetLaunchGroup().Executor.Container = &mesos.ContainerInfo{
-		Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{own}, Hostname: proto.String("pod-1"),
+		Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{own}, Hostname: new("pod-1"),
 	}
 	f.ApplyOperations(o, op)
 	f.AwaitState(mesos.TaskState_TASK_FINISHED, "first", "second", "apart")
@@ -172,7 +172,7 @@ func podNetworks(t *testing.T, d *e2e.Node, f *e2e.Framework) {
 func killedInTheMiddle(t *testing.T, c *e2e.Cluster, f *e2e.Framework, dir string) *e2e.Framework {
 	d := c.Nodes[0]
 	calls := func() string { b, _ := os.ReadFile(filepath.Join(dir, "calls")); return string(b) }
-	f.LaunchOne("plugged", "cat /etc/resolv.conf; sleep 1000", e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("plugged")}))
+	f.LaunchOne("plugged", "cat /etc/resolv.conf; sleep 1000", e2e.InNetworks(&mesos.NetworkInfo{Name: new("plugged")}))
 	e2e.Await(t, "the plugin to run", func() bool { return calls() == "ADD\n" })
 	d.Kill()
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o644); err != nil {
@@ -204,7 +204,7 @@ func stuckNetwork(t *testing.T, d *e2e.Node, f *e2e.Framework, dir string) {
 	if err := os.WriteFile(stuck, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	f.RunTask(id, "sleep 1000", withPorts(31030, 31031), e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("plugged")}))
+	f.RunTask(id, "sleep 1000", withPorts(31030, 31031), e2e.InNetworks(&mesos.NetworkInfo{Name: new("plugged")}))
 	if err := f.Session.Kill(t.Context(), &mesos.TaskID{Value: &id}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func TestEncryptedBackupsAndSnapshotsSurviveLosses(t *testing.T) {
 	for _, d := range l.Machines {
 		e2e.NoError(t, d.Stop())
 	}
-	for _, line := range strings.Fields(store.Credentials) {
+	for line := range strings.FieldsSeq(store.Credentials) {
 		name, value, _ := strings.Cut(line, "=")
 		t.Setenv(name, value)
 	}

@@ -62,7 +62,7 @@ func runLosses(ctx context.Context, o options, volume bankVolume) error {
 		return err
 	}
 	fmt.Printf("seed %d in %s\n", o.seed, dir)
-	t := &lossTrial{trial: trial{options: o, dir: dir, counts: map[string]int{}}, volume: volume}
+	t := &lossTrial{options: o, dir: dir, counts: map[string]int{}, volume: volume}
 	if err = t.playLosses(ctx); err != nil && t.console != nil {
 		t.printCommands(context.WithoutCancel(ctx), "status", "volume show db", "service show db", "service logs db --stderr")
 	}

@@ -64,7 +64,7 @@ func (f *Framework) Run(ctx context.Context) error {
 	}
 	err := client.Run(ctx, client.Framework{
 		Info: &mesos.FrameworkInfo{
-			User: proto.String("root"), Name: &f.Name, FailoverTimeout: proto.Float64(3600), Roles: []string{f.Name},
+			User: new("root"), Name: &f.Name, FailoverTimeout: proto.Float64(3600), Roles: []string{f.Name},
 			Capabilities: []*mesos.FrameworkInfo_Capability{
 				{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}, {Type: mesos.FrameworkInfo_Capability_PARTITION_AWARE.Enum()},
 				{Type: mesos.FrameworkInfo_Capability_TASK_KILLING_STATE.Enum()},
@@ -217,7 +217,7 @@ func task(o *mesos.Offer, id, command, side string) *mesos.TaskInfo {
 		Resources: []*mesos.Resource{scalar("cpus", cpus), scalar("mem", 32)},
 		Command:   &mesos.CommandInfo{Value: &command},
 		Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
-			ContainerPath: proto.String("/side"), Mode: mesos.Volume_RW.Enum(),
+			ContainerPath: new("/side"), Mode: mesos.Volume_RW.Enum(),
 			Source: &mesos.Volume_Source{Type: mesos.Volume_Source_HOST_PATH.Enum(), HostPath: &mesos.Volume_Source_HostPath{Path: &side}},
 		}}},
 	}

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/deploy/faults/history"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -80,11 +78,11 @@ func (o *Operator) do(ctx context.Context, op *history.Op) {
 	switch {
 	case kind == "weight" && op.Write:
 		_, err = c.Master(ctx, &master.Call{Type: master.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: &master.Call_UpdateWeights{
-			WeightInfos: []*mesos.WeightInfo{{Role: &role, Weight: proto.Float64(float64(op.Value))}},
+			WeightInfos: []*mesos.WeightInfo{{Role: &role, Weight: new(float64(op.Value))}},
 		}})
 	case op.Write:
 		_, err = c.Master(ctx, &master.Call{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: &master.Call_UpdateQuota{
-			QuotaConfigs: []*quota.QuotaConfig{{Role: &role, Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(float64(op.Value))}}}},
+			QuotaConfigs: []*quota.QuotaConfig{{Role: &role, Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: new(float64(op.Value))}}}},
 		}})
 	default:
 		op.Value, err = read(ctx, c, kind, role)

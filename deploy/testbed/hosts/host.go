@@ -70,7 +70,7 @@ func SetLinkUp(device, cidr string) error {
 func Bridge(name, cidr string) error {
 	// A bridge without its own MAC address takes the lowest one of its ports, so a new port could invalidate ARP caches.
 	mac := binary.BigEndian.AppendUint32(net.HardwareAddr{2, 0}, rand.Uint32())
-	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: mac}}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Bridge{Name: name, HardwareAddr: mac}); err != nil {
 		return fmt.Errorf("bridge %s: %w", name, err)
 	}
 	return SetLinkUp(name, cidr)

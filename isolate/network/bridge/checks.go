@@ -253,7 +253,7 @@ func (b *Bridge) checkMTU(bridge netlink.Link, fix reconcile.Fix) error {
 
 // setMTU sets the MTU of both ends of a veth pair.
 func (at attachment) setMTU(hostEnd netlink.Link, mtu int) error {
-	inside := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: hostEnd.Attrs().ParentIndex}}
+	inside := &netlink.Device{Index: hostEnd.Attrs().ParentIndex}
 	if err := netns.Do(at.namespace, func() error { return netlink.LinkSetMTU(inside, mtu) }); err != nil {
 		return err
 	}

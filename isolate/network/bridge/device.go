@@ -77,7 +77,7 @@ func (l Lease) mac() net.HardwareAddr {
 // createDevice creates the bridge device, and removes it again if it cannot be configured.
 func (b *Bridge) createDevice() (netlink.Link, error) {
 	mtu := cmp.Or(uplinkMTU(), 1500)
-	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: b.cfg.Name, MTU: mtu, HardwareAddr: b.mac()}}
+	link := &netlink.Bridge{Name: b.cfg.Name, MTU: mtu, HardwareAddr: b.mac()}
 	if err := netlink.LinkAdd(link); err != nil {
 		return nil, err
 	}

@@ -64,7 +64,7 @@ func TestForwardingStaysEnabledForAnotherNodeOnTheMachine(t *testing.T) {
 	n.container("web")
 	var value []byte
 	n.do(func() (err error) {
-		other := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "muster-other"}}
+		other := &netlink.Bridge{Name: "muster-other"}
 		if err = errors.Join(netlink.LinkAdd(other), n.bridge.Release("web")); err == nil {
 			value, err = os.ReadFile("/proc/sys/net/ipv4/conf/lan/forwarding")
 		}

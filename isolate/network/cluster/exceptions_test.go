@@ -16,8 +16,8 @@ func TestExceptionOpensOnePortOfARestrictedTask(t *testing.T) {
 	task.serve(machineAddress + ":80")
 	task.serve(machineAddress + ":81")
 	open := []cluster.Exception{
-		{Port: cluster.Port{Protocol: "tcp", Number: 80}, Source: ip("10.213.1.2")},
-		{Port: cluster.Port{Protocol: "tcp", Number: 81}},
+		{Protocol: "tcp", Number: 80, Source: ip("10.213.1.2")},
+		{Protocol: "tcp", Number: 81},
 	}
 	b.spec.Restrictions = []cluster.Restriction{
 		{Address: ip("10.213.2.2"), Exceptions: open},

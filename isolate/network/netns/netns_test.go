@@ -35,7 +35,7 @@ func TestNamespacePersistsUntilReleased(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ns")
 	before := links(t)
 	err := netns.Create(path, func() error {
-		return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "inside"}})
+		return netlink.LinkAdd(&netlink.Bridge{Name: "inside"})
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ func oldVerdicts(t *testing.T) map[string]uint32 {
 		if verdict, ok := headings[strings.TrimSpace(line)]; ok {
 			current = verdict
 		} else if !strings.HasPrefix(line, "#") {
-			for _, name := range strings.Fields(line) {
+			for name := range strings.FieldsSeq(line) {
 				verdicts[name] = current
 			}
 		}

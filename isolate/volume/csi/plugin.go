@@ -139,7 +139,7 @@ func (s *Step) findPlugin(ctx context.Context, name, service string) (instance, 
 func (s *Step) probe(ctx context.Context, id isolate.ID) instance {
 	r, _ := s.get(id)
 	if r.Plugin == nil {
-		return instance{PluginStatus: protocol.PluginStatus{Problem: "it has stopped"}}
+		return instance{Problem: "it has stopped"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

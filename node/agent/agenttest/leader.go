@@ -69,12 +69,12 @@ func (l *Leader) TakeResponses() []*protocol.MasterToAgent {
 func (l *Leader) register(m *protocol.Register) *protocol.MasterToAgent {
 	if id := m.GetAgent().GetId(); l.RejectReason != "" || l.Gone && id != nil {
 		return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{Refused: &protocol.Refused{
-			Message: proto.String("go away"), Gone: proto.Bool(l.Gone),
+			Message: new("go away"), Gone: new(l.Gone),
 		}}}
 	}
 	id := m.GetAgent().GetId()
 	if id == nil {
-		id = &mesos.AgentID{Value: proto.String("S" + string(rune('0'+l.ids)))}
+		id = &mesos.AgentID{Value: new("S" + string(rune('0'+l.ids)))}
 		l.ids++
 	}
 	return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{

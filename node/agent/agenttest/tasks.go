@@ -1,15 +1,13 @@
 package agenttest
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
 
 // FrameworkInfo returns a framework with the ID "f" and the given capabilities.
 func FrameworkInfo(capabilities ...mesos.FrameworkInfo_Capability_Type) *mesos.FrameworkInfo {
-	f := &mesos.FrameworkInfo{User: proto.String("nobody"), Name: proto.String("test"), Id: &mesos.FrameworkID{Value: proto.String("f")}}
+	f := &mesos.FrameworkInfo{User: new("nobody"), Name: new("test"), Id: &mesos.FrameworkID{Value: new("f")}}
 	for _, c := range capabilities {
 		f.Capabilities = append(f.Capabilities, &mesos.FrameworkInfo_Capability{Type: c.Enum()})
 	}
@@ -23,8 +21,8 @@ func Command(id string) *mesos.TaskInfo {
 		panic(err)
 	}
 	return &mesos.TaskInfo{
-		Name: proto.String(id), TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: proto.String("S0")},
-		Resources: set.Allocate("*").Proto(), Command: &mesos.CommandInfo{Value: proto.String("true")},
+		Name: new(id), TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: new("S0")},
+		Resources: set.Allocate("*").Proto(), Command: &mesos.CommandInfo{Value: new("true")},
 	}
 }
 
@@ -46,7 +44,7 @@ func DefaultExecutor(id string) *mesos.ExecutorInfo {
 	}
 	return &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &id},
-		FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, Resources: set.Allocate("*").Proto(),
+		FrameworkId: &mesos.FrameworkID{Value: new("f")}, Resources: set.Allocate("*").Proto(),
 	}
 }
 
@@ -58,7 +56,7 @@ func ExecutorInfo(id string) *mesos.ExecutorInfo {
 	}
 	return &mesos.ExecutorInfo{
 		ExecutorId: &mesos.ExecutorID{Value: &id}, Resources: set.Allocate("*").Proto(),
-		Command: &mesos.CommandInfo{Value: proto.String("./executor")},
+		Command: &mesos.CommandInfo{Value: new("./executor")},
 	}
 }
 

@@ -13,8 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/loop"
@@ -207,7 +205,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 	c := &container{path: id.Path(), session: session, done: make(chan struct{})}
 	c.launch = &checkpoint.Container{
 		ContainerId: id, Command: call.GetCommand(), Container: call.GetContainer(),
-		Resources: call.GetResources(), Limits: call.GetLimits(), TimeNanoseconds: proto.Int64(time.Now().UnixNano()),
+		Resources: call.GetResources(), Limits: call.GetLimits(), TimeNanoseconds: new(time.Now().UnixNano()),
 	}
 	if why := spec.InvalidEnvReason(call.GetCommand()); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrLaunch, why)

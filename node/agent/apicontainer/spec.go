@@ -3,8 +3,6 @@ package apicontainer
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/outputs"
@@ -72,13 +70,13 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 func terminated(l *checkpoint.Container, exit isolate.Exit) *agentv1.Response_WaitContainer {
 	t := &agentv1.Response_WaitContainer{}
 	if !exit.Lost {
-		t.ExitStatus = proto.Int32(int32(exit.Code<<8 | exit.Signal)) // encoded as in wait(2)
+		t.ExitStatus = new(int32(exit.Code<<8 | exit.Signal)) // encoded as in wait(2)
 	}
 	clean := exit.Code == 0 && exit.Signal == 0
 	switch {
 	case exit.OOM && !clean:
 		t.State, t.Reason = mesos.TaskState_TASK_FAILED.Enum(), mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY.Enum()
-		t.Message = proto.String(fmt.Sprintf("Memory limit exceeded, %s", spec.DescribeExit(exit)))
+		t.Message = new(fmt.Sprintf("Memory limit exceeded, %s", spec.DescribeExit(exit)))
 		if set, err := resource.FromProto(l.GetResources()); err == nil && set.Scalar("mem") > 0 {
 			t.Limitation = &mesos.TaskResourceLimitation{Resources: set.Named("mem").Unallocate().Proto()}
 		}

@@ -70,13 +70,13 @@ func fid(id string) *mesos.FrameworkID { return &mesos.FrameworkID{Value: &id} }
 func tid(id string) *mesos.TaskID      { return &mesos.TaskID{Value: &id} }
 
 func frameworkRecord(id string) *Record {
-	return &Record{Record: &Record_Framework{&mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), Id: fid(id)}}}
+	return &Record{Record: &Record_Framework{&mesos.FrameworkInfo{User: new("u"), Name: new("n"), Id: fid(id)}}}
 }
 
 func launchRecord(f, task string) *Record {
 	return &Record{Record: &Record_Launch{&Launch{
-		FrameworkId: fid(f), ContainerId: proto.String("c-" + task), Directory: proto.String("/d/" + task), User: proto.String("u"), TimeNanoseconds: proto.Int64(5),
-		Task: &mesos.TaskInfo{Name: proto.String(task), TaskId: tid(task), AgentId: &mesos.AgentID{Value: proto.String("S0")}, Data: []byte("data")},
+		FrameworkId: fid(f), ContainerId: new("c-" + task), Directory: new("/d/" + task), User: new("u"), TimeNanoseconds: proto.Int64(5),
+		Task: &mesos.TaskInfo{Name: new(task), TaskId: tid(task), AgentId: &mesos.AgentID{Value: new("S0")}, Data: []byte("data")},
 	}}}
 }
 
@@ -91,11 +91,11 @@ func ackRecord(f, task, uuid string) *Record {
 // sample returns example journal records for an agent, its frameworks and their tasks.
 func sample() []*Record {
 	return []*Record{
-		{Record: &Record_Agent{&Agent{AgentId: &mesos.AgentID{Value: proto.String("S0")}, Term: proto.Uint64(7), BootId: proto.String("boot")}}},
+		{Record: &Record_Agent{&Agent{AgentId: &mesos.AgentID{Value: new("S0")}, Term: proto.Uint64(7), BootId: new("boot")}}},
 		frameworkRecord("f"), launchRecord("f", "running"), launchRecord("f", "done"), launchRecord("f", "forgotten"),
 		updateRecord("f", "running", "u1", mesos.TaskState_TASK_STARTING), updateRecord("f", "running", "u2", mesos.TaskState_TASK_RUNNING),
 		ackRecord("f", "running", "u1"), ackRecord("f", "running", "another"),
-		{Record: &Record_Kill{&Kill{FrameworkId: fid("f"), TaskId: tid("running"), TimeNanoseconds: proto.Int64(9), GraceNanoseconds: proto.Int64(3e9), CompletionTime: proto.Bool(true)}}},
+		{Record: &Record_Kill{&Kill{FrameworkId: fid("f"), TaskId: tid("running"), TimeNanoseconds: proto.Int64(9), GraceNanoseconds: proto.Int64(3e9), CompletionTime: new(true)}}},
 		updateRecord("f", "done", "u3", mesos.TaskState_TASK_FINISHED), ackRecord("f", "done", "u3"),
 		{Record: &Record_Forget{&Forget{FrameworkId: fid("f"), TaskId: tid("forgotten")}}},
 		frameworkRecord("g"), launchRecord("g", "other"),
@@ -177,7 +177,7 @@ func TestLingeringContainersAreReplayed(t *testing.T) {
 	lingering := func(id string, resources ...*mesos.Resource) *Record {
 		return &Record{Record: &Record_Lingering{&Lingering{ContainerId: &id, Resources: resources}}}
 	}
-	has := &mesos.Resource{Name: proto.String("cpus")}
+	has := &mesos.Resource{Name: new("cpus")}
 	s := NewState(200)
 	for _, r := range []*Record{lingering("stuck", has), lingering("gone", has), lingering("gone")} {
 		s.Apply(r)

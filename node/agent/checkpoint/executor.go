@@ -74,7 +74,7 @@ func (e *Executor) records() []*Record {
 
 func (e *Executor) forgotten() *ExecutorForgotten {
 	return &ExecutorForgotten{
-		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: &mesos.ExecutorID{Value: proto.String(e.Launch.Key().Executor)},
-		ContainerId: proto.String(e.Launch.GetContainerId()),
+		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: &mesos.ExecutorID{Value: new(e.Launch.Key().Executor)},
+		ContainerId: new(e.Launch.GetContainerId()),
 	}
 }

@@ -12,7 +12,7 @@ func TestExecutorsAreReplayed(t *testing.T) {
 	eid := func(id string) *mesos.ExecutorID { return &mesos.ExecutorID{Value: &id} }
 	launched := func(f, e, container string) *Record {
 		return &Record{Record: &Record_ExecutorLaunch{&ExecutorLaunch{
-			FrameworkId: fid(f), Info: &mesos.ExecutorInfo{ExecutorId: eid(e)}, ContainerId: &container, Token: proto.String("secret"),
+			FrameworkId: fid(f), Info: &mesos.ExecutorInfo{ExecutorId: eid(e)}, ContainerId: &container, Token: new("secret"),
 		}}}
 	}
 	changed := func(f, e, container string, mend func(*ExecutorChange)) *Record {
@@ -26,7 +26,7 @@ func TestExecutorsAreReplayed(t *testing.T) {
 	s := NewState(1)
 	for _, r := range []*Record{
 		frameworkRecord("f"), launched("f", "e", "c1"),
-		changed("f", "e", "c1", func(c *ExecutorChange) { c.Subscribed = proto.Bool(true) }),
+		changed("f", "e", "c1", func(c *ExecutorChange) { c.Subscribed = new(true) }),
 		changed("f", "e", "c1", func(c *ExecutorChange) { c.ShutdownNanoseconds = proto.Int64(7) }),
 		changed("f", "e", "another", func(c *ExecutorChange) { c.Status = proto.Int32(1) }),
 		frameworkRecord("g"), launched("g", "e", "c2"), forgotten("g", "e", "another"), forgotten("g", "e", "c2"),

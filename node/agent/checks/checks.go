@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/check"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
@@ -92,7 +90,7 @@ func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	if c.passed[n] = v.Healthy; v.Healthy && slices.Contains(c.passed, false) {
 		return false // another health check has not passed yet
 	}
-	c.healthy, c.verdict, c.UnhealthyReason = proto.Bool(v.Healthy), v, ""
+	c.healthy, c.verdict, c.UnhealthyReason = new(v.Healthy), v, ""
 	if !v.Healthy {
 		times := fmt.Sprintf("%d times in a row", v.Failures)
 		if v.Failures == 1 {
@@ -142,11 +140,11 @@ func (c *Checks) Failures(task *mesos.TaskInfo) *mesos.Labels {
 		return nil
 	}
 	labels := []*mesos.Label{
-		{Key: proto.String("consecutive_failures"), Value: proto.String(strconv.FormatUint(uint64(c.verdict.Failures), 10))},
-		{Key: proto.String("kill_task"), Value: proto.String(strconv.FormatBool(c.verdict.Fatal))},
+		{Key: new("consecutive_failures"), Value: new(strconv.FormatUint(uint64(c.verdict.Failures), 10))},
+		{Key: new("kill_task"), Value: new(strconv.FormatBool(c.verdict.Fatal))},
 	}
 	if len(c.passed) > 1 {
-		labels = append(labels, &mesos.Label{Key: proto.String("failures_by_check"), Value: proto.String(c.failuresByCheck())})
+		labels = append(labels, &mesos.Label{Key: new("failures_by_check"), Value: new(c.failuresByCheck())})
 	}
 	return &mesos.Labels{Labels: labels}
 }

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/network/ports"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -69,7 +67,7 @@ func (r PortRules) Check(container string, listens []uint16, allowed, own []reso
 	slices.Sort(listens)
 	for _, p := range slices.Compact(listens) {
 		if (among(checked, p) || len(checked) == 0 && !r.Own) && !among(allowed, p) {
-			stray = append(stray, &mesos.Value_Range{Begin: proto.Uint64(uint64(p)), End: proto.Uint64(uint64(p))})
+			stray = append(stray, &mesos.Value_Range{Begin: new(uint64(p)), End: new(uint64(p))})
 			names = append(names, fmt.Sprint(p))
 		}
 	}
@@ -79,7 +77,7 @@ func (r PortRules) Check(container string, listens []uint16, allowed, own []reso
 	return &Violation{
 		Container: container, Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION,
 		Message:   "Container is listening on unallocated port(s): " + strings.Join(names, ", "),
-		Resources: []*mesos.Resource{{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: stray}}},
+		Resources: []*mesos.Resource{{Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: stray}}},
 	}
 }
 

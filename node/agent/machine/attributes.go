@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -83,7 +81,7 @@ func parseAttribute(name, value string) (*mesos.Attribute, error) {
 		if !ok {
 			return nil, fmt.Errorf("range without ]")
 		}
-		for _, one := range strings.Split(inner, ",") {
+		for one := range strings.SplitSeq(inner, ",") {
 			begin, end, _ := strings.Cut(one, "-")
 			b, err := strconv.ParseUint(strings.TrimSpace(begin), 10, 64)
 			if err != nil {
@@ -101,7 +99,7 @@ func parseAttribute(name, value string) (*mesos.Attribute, error) {
 		if !ok {
 			return nil, fmt.Errorf("set without }")
 		}
-		for _, item := range strings.Split(inner, ",") {
+		for item := range strings.SplitSeq(inner, ",") {
 			a.Set.Item = append(a.Set.Item, strings.TrimSpace(item))
 		}
 	default:
@@ -110,7 +108,7 @@ func parseAttribute(name, value string) (*mesos.Attribute, error) {
 		if err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) {
 			a.Type, a.Scalar = mesos.Value_SCALAR.Enum(), &mesos.Value_Scalar{Value: &n}
 		} else {
-			a.Type, a.Text = mesos.Value_TEXT.Enum(), &mesos.Value_Text{Value: proto.String(value)}
+			a.Type, a.Text = mesos.Value_TEXT.Enum(), &mesos.Value_Text{Value: new(value)}
 		}
 	}
 	return a, nil

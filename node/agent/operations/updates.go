@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/checkpoint"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -16,7 +14,7 @@ import (
 func (q *Queue) drop(id []byte, why string) {
 	q.Link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_UpdateOperation{UpdateOperation: &protocol.UpdateOperation{
 		OperationUuid: id,
-		Status:        &mesos.OperationStatus{State: mesos.OperationState_OPERATION_DROPPED.Enum(), Message: proto.String(why)},
+		Status:        &mesos.OperationStatus{State: mesos.OperationState_OPERATION_DROPPED.Enum(), Message: new(why)},
 	}}})
 }
 

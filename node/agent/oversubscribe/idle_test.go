@@ -34,7 +34,7 @@ func (g *idleMachine) Idle() <-chan struct{} {
 
 func (g *idleMachine) Usage(string) (telemetry.Usage, bool) {
 	g.reads.Add(1)
-	return telemetry.Usage{Sample: telemetry.Sample{At: time.Now(), CPU: max(0, time.Since(g.busyFrom))}}, true
+	return telemetry.Usage{At: time.Now(), CPU: max(0, time.Since(g.busyFrom))}, true
 }
 
 func TestIdleTasksAreSampledRarelyWithoutSkewingTheMean(t *testing.T) {

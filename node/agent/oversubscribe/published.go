@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -110,8 +111,6 @@ func (o *Oversubscriber) Report() Report {
 	r := Report{On: !o.cfg.Off, QoS: o.protect.on, Estimator: o.cfg.Estimator, Now: b.now, Violations: b.violations,
 		Past: slices.Concat(b.day, b.past), Corrections: slices.Clone(b.corrections)}
 	r.Violations.Corrections = map[string]uint64{}
-	for action, n := range b.counts {
-		r.Violations.Corrections[action] = n
-	}
+	maps.Copy(r.Violations.Corrections, b.counts)
 	return r
 }

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent"
@@ -91,7 +89,7 @@ func (r *rig) settle() {
 
 func (r *rig) send(m *protocol.MasterToAgent) {
 	r.t.Helper()
-	m.Term = proto.Uint64(r.leader.Term)
+	m.Term = new(r.leader.Term)
 	if err := r.agent.Receive(m); err != nil {
 		r.t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func (g *fakeMachine) sample(id string) (cpu, waited time.Duration) {
 
 func (g *fakeMachine) Usage(id string) (telemetry.Usage, bool) {
 	cpu, waited := g.sample(id)
-	return telemetry.Usage{Sample: telemetry.Sample{At: time.Now(), CPU: cpu, Preempted: waited, MemWorkingSet: 64 << 20}}, true
+	return telemetry.Usage{At: time.Now(), CPU: cpu, Preempted: waited, MemWorkingSet: 64 << 20}, true
 }
 
 func (*fakeMachine) Idle() <-chan struct{} { return nil }

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/limitation"
 	"muster/node/agent/sandbox"
 	"muster/offers/mesos"
@@ -158,7 +156,7 @@ func (e *Executor) unit(tasks []*mesos.Resource) *Task {
 	all := slices.Concat(e.Info.GetResources(), tasks)
 	return &Task{
 		Task: &mesos.Task{
-			Name: proto.String(e.Info.GetName()), TaskId: &mesos.TaskID{Value: proto.String(e.Info.GetExecutorId().GetValue())},
+			Name: new(e.Info.GetName()), TaskId: &mesos.TaskID{Value: new(e.Info.GetExecutorId().GetValue())},
 			FrameworkId: e.Framework.GetId(), ExecutorId: e.Info.GetExecutorId(), State: state.Enum(), Resources: all,
 		},
 		Framework: e.Framework, ExecutorID: e.Info.GetExecutorId().GetValue(), ContainerID: e.ContainerID, Directory: e.Directory, PID: e.PID,

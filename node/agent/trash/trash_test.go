@@ -46,7 +46,7 @@ func (d *disk) create(name string) string {
 }
 
 func (d *disk) discard(dir string) Entry {
-	e, err := d.Put(d.bin, dir, "", Item{Location: Location{ID: filepath.Base(dir)}, WholeDisk: dir == d.dir})
+	e, err := d.Put(d.bin, dir, "", Item{ID: filepath.Base(dir), WholeDisk: dir == d.dir})
 	d.must(err)
 	return e
 }

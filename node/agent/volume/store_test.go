@@ -53,7 +53,7 @@ func newMachine(t *testing.T, sources ...*mesos.Resource_DiskInfo_Source) *machi
 	var disks []*mesos.Resource
 	for _, source := range sources {
 		disks = append(disks, &mesos.Resource{
-			Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(),
+			Name: new("disk"), Type: mesos.Value_SCALAR.Enum(),
 			Scalar: &mesos.Value_Scalar{Value: proto.Float64(10)}, Disk: &mesos.Resource_DiskInfo{Source: source},
 		})
 	}
@@ -67,7 +67,7 @@ func newMachine(t *testing.T, sources ...*mesos.Resource_DiskInfo_Source) *machi
 
 func (m *machine) volume(id string, source *mesos.Resource_DiskInfo_Source) Volume {
 	return FromResource(m.cfg.WorkDir, &mesos.Resource{
-		Reservations: []*mesos.Resource_ReservationInfo{{Role: proto.String("db")}},
+		Reservations: []*mesos.Resource_ReservationInfo{{Role: new("db")}},
 		Disk: &mesos.Resource_DiskInfo{
 			Source: source, Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id},
 		},

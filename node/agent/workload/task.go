@@ -299,7 +299,7 @@ func (t *Task) KillVerdict(message string) verdict.Verdict {
 		v.Message += strings.TrimSuffix("; it was killed by operator "+*k.Operator, " ")
 	}
 	if k.Unhealthy != "" {
-		v.Healthy, v.Message = proto.Bool(false), message+"; it was killed because its "+k.Unhealthy
+		v.Healthy, v.Message = new(false), message+"; it was killed because its "+k.Unhealthy
 	}
 	return v
 }

@@ -8,8 +8,6 @@ import (
 	"time"
 	"uuid"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/state"
 	"muster/offers/mesos"
@@ -23,8 +21,8 @@ func (w *Workload) Status(t *Task, state mesos.TaskState, source mesos.TaskStatu
 		TaskId:     t.Info().GetTaskId(),
 		State:      state.Enum(),
 		Source:     source.Enum(),
-		AgentId:    &mesos.AgentID{Value: proto.String(cmp.Or(w.AgentID, t.Info().GetAgentId().GetValue()))},
-		ExecutorId: &mesos.ExecutorID{Value: proto.String(t.Executor.ID)},
+		AgentId:    &mesos.AgentID{Value: new(cmp.Or(w.AgentID, t.Info().GetAgentId().GetValue()))},
+		ExecutorId: &mesos.ExecutorID{Value: new(t.Executor.ID)},
 		Timestamp:  &now,
 		Uuid:       id[:],
 	}
@@ -45,7 +43,7 @@ func (w *Workload) containerStatus(t *Task) *mesos.ContainerStatus {
 		c.ContainerId = c.ContainerId.Nested(value)
 	}
 	if pid := t.pid(); pid > 0 {
-		c.ExecutorPid = proto.Uint32(uint32(pid))
+		c.ExecutorPid = new(uint32(pid))
 	}
 	return c
 }
@@ -90,7 +88,7 @@ func (w *Workload) networks(requested *mesos.ContainerInfo, s isolate.Status) []
 		protocol = mesos.NetworkInfo_IPv6
 	}
 	return []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{
-		Protocol: protocol.Enum(), IpAddress: proto.String(address),
+		Protocol: protocol.Enum(), IpAddress: new(address),
 	}}}}
 }
 
@@ -102,13 +100,13 @@ func (w *Workload) TaskProto(t *Task) *mesos.Task {
 		AgentId: info.GetAgentId(),
 		State:   t.State().Enum(), Resources: info.GetResources(), Limits: info.GetLimits(),
 		Labels: info.GetLabels(), Discovery: info.GetDiscovery(), Container: info.GetContainer().Told(),
-		HealthCheck: info.GetHealthCheck().Told(), KillPolicy: info.GetKillPolicy(), User: proto.String(t.Launch.GetUser()),
+		HealthCheck: info.GetHealthCheck().Told(), KillPolicy: info.GetKillPolicy(), User: new(t.Launch.GetUser()),
 	}
 	if !t.Executor.IsCommandTask() { // set the executor ID only where the leader's record of the task has it
-		p.ExecutorId = &mesos.ExecutorID{Value: proto.String(t.Executor.ID)}
+		p.ExecutorId = &mesos.ExecutorID{Value: new(t.Executor.ID)}
 	}
 	if p.Name == nil {
-		p.Name = proto.String("")
+		p.Name = new("")
 	}
 	for i, u := range t.Updates {
 		if !u.Durable && i >= t.Acked {

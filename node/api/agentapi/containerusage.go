@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/api/encode"
@@ -35,7 +33,7 @@ func (h *agentAPI) running(s *state.Agent, nested, standalone bool) (all []conta
 			continue
 		}
 		c := container{&agentv1.Response_GetContainers_Container{
-			FrameworkId: t.Framework.GetId(), ExecutorId: &mesos.ExecutorID{Value: &t.ExecutorID}, ExecutorName: proto.String(executorName(t)),
+			FrameworkId: t.Framework.GetId(), ExecutorId: &mesos.ExecutorID{Value: &t.ExecutorID}, ExecutorName: new(executorName(t)),
 			ContainerId: containerOf(t), ContainerStatus: lastStatus(t), ResourceStatistics: h.usage(t.ContainerID, t.Task.GetResources()),
 		}, t.ExecutorID}
 		if t.Executor != nil {
@@ -78,7 +76,7 @@ func lastStatus(t *state.Task) *mesos.ContainerStatus {
 func statusOf(id *mesos.ContainerID, pid int, networks []*mesos.NetworkInfo) *mesos.ContainerStatus {
 	s := &mesos.ContainerStatus{ContainerId: id, NetworkInfos: networks}
 	if pid > 0 {
-		s.ExecutorPid = proto.Uint32(uint32(pid))
+		s.ExecutorPid = new(uint32(pid))
 	}
 	return s
 }
@@ -137,15 +135,15 @@ func (h *agentAPI) usage(container string, allocated []*mesos.Resource) *mesos.R
 func statisticsOf(allocated resource.Set, u telemetry.Usage) *mesos.ResourceStatistics {
 	cpus := float64(allocated.Scalar("cpus")) / resource.Milli
 	return &mesos.ResourceStatistics{
-		Timestamp:             proto.Float64(float64(u.At.UnixNano()) / 1e9),
-		Processes:             proto.Uint32(uint32(u.Processes)),
+		Timestamp:             new(float64(u.At.UnixNano()) / 1e9),
+		Processes:             new(uint32(u.Processes)),
 		CpusLimit:             &cpus,
 		CpusSoftLimit:         &cpus,
-		CpusUserTimeSecs:      proto.Float64(max(u.CPU-u.CPUSys, 0).Seconds()),
-		CpusSystemTimeSecs:    proto.Float64(u.CPUSys.Seconds()),
-		CpusNrPeriods:         proto.Uint32(uint32(u.Periods)),
-		CpusNrThrottled:       proto.Uint32(uint32(u.ThrottledPeriods)),
-		CpusThrottledTimeSecs: proto.Float64(u.Throttled.Seconds()),
+		CpusUserTimeSecs:      new(max(u.CPU-u.CPUSys, 0).Seconds()),
+		CpusSystemTimeSecs:    new(u.CPUSys.Seconds()),
+		CpusNrPeriods:         new(uint32(u.Periods)),
+		CpusNrThrottled:       new(uint32(u.ThrottledPeriods)),
+		CpusThrottledTimeSecs: new(u.Throttled.Seconds()),
 		MemTotalBytes:         &u.MemTotal,
 		MemRssBytes:           &u.MemRSS,
 		MemAnonBytes:          &u.MemRSS, // the name of MemRssBytes before Mesos 0.23
@@ -153,7 +151,7 @@ func statisticsOf(allocated resource.Set, u telemetry.Usage) *mesos.ResourceStat
 		MemFileBytes:          &u.MemCache, // the name of MemCacheBytes before Mesos 0.23
 		MemMappedFileBytes:    &u.MemMapped,
 		MemUnevictableBytes:   &u.MemUnevictable,
-		MemSoftLimitBytes:     proto.Uint64(uint64(allocated.Scalar("mem")) << 20 / resource.Milli),
+		MemSoftLimitBytes:     new(uint64(allocated.Scalar("mem")) << 20 / resource.Milli),
 		MemLimitBytes:         &u.MemLimit,
 		MemSwapBytes:          &u.MemSwap,
 		NetRxBytes:            &u.RxBytes,

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"net/http"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate"
 	"muster/node/agent/state"
 	"muster/node/api"
@@ -144,7 +142,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 	files := h.files.ForRequest(r)
 	switch call.GetType() {
 	case agentv1.Call_GET_HEALTH:
-		return &agentv1.Response{GetHealth: &agentv1.Response_GetHealth{Healthy: proto.Bool(true)}}, nil
+		return &agentv1.Response{GetHealth: &agentv1.Response_GetHealth{Healthy: new(true)}}, nil
 	case agentv1.Call_GET_VERSION:
 		return &agentv1.Response{GetVersion: &agentv1.Response_GetVersion{VersionInfo: h.cfg.Version}}, nil
 	case agentv1.Call_GET_FLAGS:
@@ -155,7 +153,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 		}
 		return &agentv1.Response{GetMetrics: &agentv1.Response_GetMetrics{Metrics: api.MetricList(h.metrics.Snapshot())}}, nil
 	case agentv1.Call_GET_LOGGING_LEVEL:
-		return &agentv1.Response{GetLoggingLevel: &agentv1.Response_GetLoggingLevel{Level: proto.Uint32(h.cfg.Verbosity.Level())}}, nil
+		return &agentv1.Response{GetLoggingLevel: &agentv1.Response_GetLoggingLevel{Level: new(h.cfg.Verbosity.Level())}}, nil
 	case agentv1.Call_LIST_FILES:
 		infos, err := files.List(call.GetListFiles().GetPath())
 		return &agentv1.Response{ListFiles: &agentv1.Response_ListFiles{FileInfos: infos}}, err
@@ -166,7 +164,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 	case agentv1.Call_GET_AGENT:
 		a := &agentv1.Response_GetAgent{AgentInfo: s.Agent, DrainConfig: s.Drain}
 		if s.Drain != nil {
-			a.EstimatedDrainStartTime = &mesos.TimeInfo{Nanoseconds: proto.Int64(s.DrainStart.UnixNano())}
+			a.EstimatedDrainStartTime = &mesos.TimeInfo{Nanoseconds: new(s.DrainStart.UnixNano())}
 		}
 		return &agentv1.Response{GetAgent: a}, nil
 	case agentv1.Call_GET_FRAMEWORKS:

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/agent"
 	"muster/node/agent/state"
 	"muster/node/api"
@@ -200,7 +198,7 @@ func commandExecutor(t *state.Task) *mesos.ExecutorInfo {
 	return &mesos.ExecutorInfo{
 		Command:    cmp.Or(t.Info.GetCommand().Told(), &mesos.CommandInfo{}), // older clients require a command
 		ExecutorId: &mesos.ExecutorID{Value: &t.ExecutorID}, FrameworkId: t.Framework.GetId(),
-		Name: proto.String(executorName(t)), Source: &t.ExecutorID,
+		Name: new(executorName(t)), Source: &t.ExecutorID,
 		Container: t.Task.GetContainer(), Labels: t.Task.GetLabels(), Discovery: t.Task.GetDiscovery(),
 	}
 }

@@ -42,12 +42,12 @@ func newRig(t *testing.T) *rig {
 	}
 	for _, id := range []string{"S0", "S1"} {
 		r.view.Apply(view.AgentEvent(&master.Response_GetAgents_Agent{
-			AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}, Hostname: proto.String("host-" + id)}, Active: proto.Bool(true), TotalResources: cpus(8),
+			AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}, Hostname: new("host-" + id)}, Active: new(true), TotalResources: cpus(8),
 		}))
 	}
 	for id, role := range map[string]string{"F0": "web", "F1": "secret"} {
 		r.view.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{
-			FrameworkInfo: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: proto.String("name of " + id), Roles: []string{role}, Capabilities: multiRole}, Connected: proto.Bool(true), Active: proto.Bool(true),
+			FrameworkInfo: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: new("name of " + id), Roles: []string{role}, Capabilities: multiRole}, Connected: new(true), Active: new(true),
 		}))
 	}
 	return r
@@ -56,13 +56,13 @@ func newRig(t *testing.T) *rig {
 var multiRole = []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}}
 
 func cpus(v float64) []*mesos.Resource {
-	return []*mesos.Resource{{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &v}}}
+	return []*mesos.Resource{{Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &v}}}
 }
 
 func (r *rig) task(id string, state mesos.TaskState, status *mesos.TaskStatus, use float64) {
 	status.State = &state
 	r.view.Apply(view.TaskEvent(&mesos.Task{
-		TaskId: &mesos.TaskID{Value: &id}, Name: proto.String(id), FrameworkId: &mesos.FrameworkID{Value: proto.String("F0")}, AgentId: &mesos.AgentID{Value: proto.String("S0")},
+		TaskId: &mesos.TaskID{Value: &id}, Name: new(id), FrameworkId: &mesos.FrameworkID{Value: new("F0")}, AgentId: &mesos.AgentID{Value: new("S0")},
 		State: &state, Statuses: []*mesos.TaskStatus{status}, Resources: cpus(use),
 	}, status, false))
 	if state.Terminal() {
@@ -94,7 +94,7 @@ func (r *rig) get(path string, into any) int {
 func TestOnlyNewRowsAreSent(t *testing.T) {
 	r := newRig(t)
 	for i := range 5 {
-		r.task(fmt.Sprint("t", i), mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: proto.Float64(float64(100 + i))}, float64(i))
+		r.task(fmt.Sprint("t", i), mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: new(float64(100 + i))}, float64(i))
 	}
 	var first struct {
 		Total, Matched int
@@ -104,7 +104,7 @@ func TestOnlyNewRowsAreSent(t *testing.T) {
 	if first.Total != 5 || first.Matched != 5 || len(first.Rows) != 3 || first.Rows[0].ID != "t4" || first.Rows[2].ID != "t2" {
 		t.Fatalf("%+v", first)
 	}
-	r.task("t3", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: proto.Float64(200), Healthy: proto.Bool(false)}, 3)
+	r.task("t3", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: proto.Float64(200), Healthy: new(false)}, 3)
 	var marks []string
 	for _, row := range first.Rows {
 		marks = append(marks, row.Mark)
@@ -118,11 +118,11 @@ func TestOnlyNewRowsAreSent(t *testing.T) {
 
 func TestListsAreFilteredAndCounted(t *testing.T) {
 	r := newRig(t)
-	now := proto.Float64(float64(time.Now().Unix()))
+	now := new(float64(time.Now().Unix()))
 	r.task("shop-1", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now}, 1)
 	r.task("shop-2", mesos.TaskState_TASK_STAGING, &mesos.TaskStatus{Timestamp: now}, 1)
 	r.task("other", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now}, 1)
-	r.task("shop-0", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: now, Message: proto.String("exit 1")}, 1)
+	r.task("shop-0", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: now, Message: new("exit 1")}, 1)
 	for query, want := range map[string]string{
 		"tasks?search=SHOP&sort=name":     "shop-1 shop-2",
 		"tasks?search=node-a&sort=-name":  "shop-2 shop-1 other",
@@ -160,9 +160,9 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 
 func TestObservedProblemsAreSortedBySeverity(t *testing.T) {
 	r := newRig(t)
-	now := proto.Float64(float64(time.Now().Unix()))
-	r.task("bad", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: now, Message: proto.String("exit 1")}, 1)
-	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: proto.Bool(false)}, 1)
+	now := new(float64(time.Now().Unix()))
+	r.task("bad", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{Timestamp: now, Message: new("exit 1")}, 1)
+	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: new(false)}, 1)
 	s := &problems.Snapshot{Time: time.Now()}
 	Observe(r.view, r.cfg.Members(), s)
 	var got []string
@@ -178,8 +178,8 @@ func TestObservedProblemsAreSortedBySeverity(t *testing.T) {
 
 func TestOverviewCountsNodesAndTasks(t *testing.T) {
 	r := newRig(t)
-	now := proto.Float64(float64(time.Now().Unix()))
-	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: proto.Bool(false)}, 1)
+	now := new(float64(time.Now().Unix()))
+	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: new(false)}, 1)
 	var o overview
 	r.get("overview", &o)
 	if o.Nodes[silent] != 1 || o.Nodes[up] != 1 || o.Tasks[unhealthy] != 1 || o.Total.CPUs != 16 || o.Leader != "node-a" {

@@ -69,7 +69,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	}
 	row := func(id string) *nodeRow {
 		if all[id] == nil {
-			all[id] = &nodeRow{Row: nodetable.Row{Name: id, Agent: id, State: up}}
+			all[id] = &nodeRow{Name: id, Agent: id, State: up}
 		}
 		return all[id]
 	}

@@ -114,8 +114,8 @@ func TestNodeTableListsFilterValuesOfVisibleServices(t *testing.T) {
 	_, facts := newTableRig(t, 3)
 	c := &cluster{facts: facts, seesService: func(id string) bool { return id == "/till" }}
 	got := c.filterValues([]*nodeRow{
-		{Row: nodetable.Row{Agent: "S0", Pool: "shops", Labels: []string{"odd=1"}}},
-		{Row: nodetable.Row{Agent: "S1", Pool: "shops", Labels: []string{"odd=0"}}},
+		{Agent: "S0", Pool: "shops", Labels: []string{"odd=1"}},
+		{Agent: "S1", Pool: "shops", Labels: []string{"odd=0"}},
 	})
 	if want := "map[label:[odd=0 odd=1] pool:[shops] service:[/till]]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)

@@ -10,7 +10,7 @@ import (
 // The functions in this file copy messages field by field, because copying by reflection takes longer than encoding.
 // TestEndpointFormsKeepEveryField fails if a field is missing.
 
-var defaultRole = proto.String("*")
+var defaultRole = new("*")
 
 // resourcePool is a reusable buffer for resources that are converted to the format of the HTTP endpoints. Setting the
 // field used to 0 recycles the buffer. This avoids most allocations when a large cluster is encoded.

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 )
 
@@ -42,7 +40,7 @@ func FuzzAppendString(f *testing.F) {
 func TestStatusIncludesFailureMessage(t *testing.T) {
 	for state, says := range map[mesos.TaskState]bool{mesos.TaskState_TASK_FAILED: true, mesos.TaskState_TASK_FINISHED: false} {
 		w := &Writer{}
-		w.status(&mesos.TaskStatus{State: state.Enum(), Message: proto.String("no such image")})
+		w.status(&mesos.TaskStatus{State: state.Enum(), Message: new("no such image")})
 		if got := strings.Contains(string(w.b), `"message":"no such image"`); got != says {
 			t.Errorf("%v: %s", state, w.b)
 		}
@@ -51,7 +49,7 @@ func TestStatusIncludesFailureMessage(t *testing.T) {
 
 func TestCommandsHaveBothNamesOfTheirArguments(t *testing.T) {
 	var w Writer
-	w.Command(&mesos.CommandInfo{Value: proto.String("ls"), Arguments: []string{"ls", "-l"}})
+	w.Command(&mesos.CommandInfo{Value: new("ls"), Arguments: []string{"ls", "-l"}})
 	if got := string(slices.Concat(w.Chunks()...)); got != `{"shell":true,"value":"ls","arguments":["ls","-l"],"argv":["ls","-l"],"uris":[]}` {
 		t.Error(got)
 	}
@@ -59,8 +57,8 @@ func TestCommandsHaveBothNamesOfTheirArguments(t *testing.T) {
 
 // TestReservationsIncludeLegacyFields checks that clients without reservation refinement can see dynamic reservations.
 func TestReservationsIncludeLegacyFields(t *testing.T) {
-	made := &mesos.Resource{Name: proto.String("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
-		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: proto.String("ops")}}}
+	made := &mesos.Resource{Name: new("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
+		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("web"), Principal: new("ops")}}}
 	if reported := new(resourcePool).endpointForm([]*mesos.Resource{made})[0]; reported.GetRole() != "web" || reported.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
 		t.Errorf("got endpoint form %v for %v, want role web, principal ops and an unmodified input", reported, made)
 	}
@@ -69,7 +67,7 @@ func TestReservationsIncludeLegacyFields(t *testing.T) {
 func TestCommandInAPartWithSpareCapacityIsValidJSON(t *testing.T) {
 	fill := func(w *Writer) {
 		w.Array(func() {
-			w.Command(&mesos.CommandInfo{Value: proto.String("./executor")})
+			w.Command(&mesos.CommandInfo{Value: new("./executor")})
 			w.Str("after")
 		})
 	}

@@ -44,7 +44,7 @@ func NewMessageWriter(protobuf bool, e *Cache) MessageWriter {
 	if protobuf {
 		return &protobufMessage{kept: e}
 	}
-	return &jsonMessage{Writer: Writer{b: []byte{'{'}, PartCache: e}}
+	return &jsonMessage{b: []byte{'{'}, PartCache: e}
 }
 
 type protobufMessage struct {

@@ -19,7 +19,6 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
 	"muster/node/feature"
@@ -181,13 +180,13 @@ func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 
 func fileInfo(p string, st *unix.Stat_t, who owners) *mesos.FileInfo {
 	return &mesos.FileInfo{
-		Path:  proto.String(p),
-		Size:  proto.Uint64(uint64(max(st.Size, 0))),
-		Mtime: &mesos.TimeInfo{Nanoseconds: proto.Int64(st.Mtim.Nano())},
-		Nlink: proto.Int32(int32(st.Nlink)),
-		Mode:  proto.Uint32(st.Mode),
-		Uid:   proto.String(who.user(st.Uid)),
-		Gid:   proto.String(who.group(st.Gid)),
+		Path:  new(p),
+		Size:  new(uint64(max(st.Size, 0))),
+		Mtime: &mesos.TimeInfo{Nanoseconds: new(st.Mtim.Nano())},
+		Nlink: new(int32(st.Nlink)),
+		Mode:  new(st.Mode),
+		Uid:   new(who.user(st.Uid)),
+		Gid:   new(who.group(st.Gid)),
 	}
 }
 

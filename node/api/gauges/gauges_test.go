@@ -19,7 +19,7 @@ import (
 func TestFrameworkMetricsUseMesosNames(t *testing.T) {
 	of := func(id, name, principal string, revives, kills, refused uint64) tally.Framework {
 		return tally.Framework{
-			Info:      &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: &name, Principal: proto.String(principal)},
+			Info:      &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: &name, Principal: new(principal)},
 			Calls:     map[scheduler.Call_Type]uint64{scheduler.Call_REVIVE: revives, scheduler.Call_KILL: kills},
 			Throttled: refused,
 			Events:    map[scheduler.Event_Type]uint64{scheduler.Event_OFFERS: 6}, Operations: map[mesos.Offer_Operation_Type]uint64{mesos.Offer_Operation_LAUNCH: 8},
@@ -60,7 +60,7 @@ func TestSystemMetrics(t *testing.T) {
 func TestAmountsAreSumsOfThousandths(t *testing.T) {
 	got := amounts{}
 	for range 3 {
-		got.add([]*mesos.Resource{{Name: proto.String("cpus"), Scalar: &mesos.Value_Scalar{Value: proto.Float64(0.1)}}})
+		got.add([]*mesos.Resource{{Name: new("cpus"), Scalar: &mesos.Value_Scalar{Value: new(0.1)}}})
 	}
 	if got["cpus"] != 0.3 {
 		t.Error(got)
@@ -85,22 +85,22 @@ func TestExecutorsAreCountedByState(t *testing.T) {
 // which one is draining and one is disconnected.
 func TestClusterMetricsUseMesosNames(t *testing.T) {
 	cpus := func(n float64) []*mesos.Resource {
-		return []*mesos.Resource{{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &n},
-			AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("web")}}}
+		return []*mesos.Resource{{Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &n},
+			AllocationInfo: &mesos.Resource_AllocationInfo{Role: new("web")}}}
 	}
 	agent := func(id string, active bool, drains *mesos.DrainInfo) *protocol.ViewEvent {
 		free := cpus(4)
 		free[0].AllocationInfo = nil
 		return view.AgentEvent(&opapi.Response_GetAgents_Agent{AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}}, Active: &active, DrainInfo: drains, TotalResources: free})
 	}
-	id := &mesos.FrameworkID{Value: proto.String("f-1")}
+	id := &mesos.FrameworkID{Value: new("f-1")}
 	v := view.New()
 	for _, e := range []*protocol.ViewEvent{
 		agent("a", true, nil), agent("b", false, &mesos.DrainInfo{}), agent("c", false, nil),
 		view.FrameworkEvent(&opapi.Response_GetFrameworks_Framework{
-			FrameworkInfo: &mesos.FrameworkInfo{Id: id, Name: proto.String("a=b"), Role: proto.String("web")}, Connected: proto.Bool(true), AllocatedResources: cpus(3)}),
-		view.TaskEvent(&mesos.Task{TaskId: &mesos.TaskID{Value: proto.String("t")}, FrameworkId: id, State: mesos.TaskState_TASK_RUNNING.Enum()}, nil, false),
-		view.QuotaEvent(&quota.QuotaConfig{Role: proto.String("web"), Guarantees: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(5)}}}),
+			FrameworkInfo: &mesos.FrameworkInfo{Id: id, Name: new("a=b"), Role: new("web")}, Connected: new(true), AllocatedResources: cpus(3)}),
+		view.TaskEvent(&mesos.Task{TaskId: &mesos.TaskID{Value: new("t")}, FrameworkId: id, State: mesos.TaskState_TASK_RUNNING.Enum()}, nil, false),
+		view.QuotaEvent(&quota.QuotaConfig{Role: new("web"), Guarantees: map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(5)}}}),
 	} {
 		v.Apply(e)
 	}

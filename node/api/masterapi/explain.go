@@ -29,7 +29,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 			return api.Errorf(http.StatusBadRequest, "%s: unknown parameter; valid parameters are framework, role and agent", name)
 		}
 	}
-	what := &protocol.Explain{Principal: proto.String(feature.Principal(r))}
+	what := &protocol.Explain{Principal: new(feature.Principal(r))}
 	if name := query.Get("framework"); name != "" {
 		what.Framework = &name
 	}
@@ -44,7 +44,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if query.Has("role") {
-		what.Role = proto.String(query.Get("role"))
+		what.Role = new(query.Get("role"))
 	}
 	if what.Framework == nil && (what.Role != nil || what.Agent != nil) {
 		return api.Errorf(http.StatusBadRequest, "framework: required when role or agent is given")
@@ -114,7 +114,7 @@ func (m *masterAPI) constraintsDebug(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	reply, err := m.gateway.Explain(r.Context(), &protocol.Explain{Principal: proto.String(feature.Principal(r))})
+	reply, err := m.gateway.Explain(r.Context(), &protocol.Explain{Principal: new(feature.Principal(r))})
 	if err != nil {
 		return err
 	}

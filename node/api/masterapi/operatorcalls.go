@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/api/encode"
 	"muster/node/feature"
@@ -112,7 +110,7 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	files := m.files.ForRequest(r)
 	switch call.GetType() {
 	case master.Call_GET_HEALTH:
-		return &master.Response{GetHealth: &master.Response_GetHealth{Healthy: proto.Bool(true)}}, nil
+		return &master.Response{GetHealth: &master.Response_GetHealth{Healthy: new(true)}}, nil
 	case master.Call_GET_VERSION:
 		return &master.Response{GetVersion: &master.Response_GetVersion{VersionInfo: m.cfg.Version}}, nil
 	case master.Call_GET_FLAGS:
@@ -124,7 +122,7 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 		values, err := m.cfg.MetricValues(r, m.metrics)
 		return &master.Response{GetMetrics: &master.Response_GetMetrics{Metrics: api.MetricList(values)}}, err
 	case master.Call_GET_LOGGING_LEVEL:
-		return &master.Response{GetLoggingLevel: &master.Response_GetLoggingLevel{Level: proto.Uint32(m.cfg.Verbosity.Level())}}, nil
+		return &master.Response{GetLoggingLevel: &master.Response_GetLoggingLevel{Level: new(m.cfg.Verbosity.Level())}}, nil
 	case master.Call_LIST_FILES:
 		infos, err := files.List(call.GetListFiles().GetPath())
 		return &master.Response{ListFiles: &master.Response_ListFiles{FileInfos: infos}}, err

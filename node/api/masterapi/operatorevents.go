@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/api/encode"
 	"muster/node/link"
@@ -109,7 +107,7 @@ func (m *masterAPI) subscribed(ctx context.Context, st *api.Stream, out api.Code
 		t.Put(t.Fields(nil, &master.Event{Type: master.Event_SUBSCRIBED.Enum()}))
 		t.Message(fieldSubscribed, func() {
 			t.Message(fieldSubscribedState, func() { writeState(t, v) })
-			t.Put(t.Fields(nil, &master.Event_Subscribed{HeartbeatIntervalSeconds: proto.Float64(api.HeartbeatInterval.Seconds())}))
+			t.Put(t.Fields(nil, &master.Event_Subscribed{HeartbeatIntervalSeconds: new(api.HeartbeatInterval.Seconds())}))
 		})
 		return t.Body(), nil
 	})

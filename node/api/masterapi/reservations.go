@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"net/url"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/feature"
 	"muster/offers/mesos"
@@ -58,7 +56,7 @@ func (m *masterAPI) convert(c conversion) api.Handler {
 		if err != nil {
 			return err
 		}
-		call := c.call(&mesos.AgentID{Value: proto.String(form.Get("slaveId"))}, rs, source)
+		call := c.call(&mesos.AgentID{Value: new(form.Get("slaveId"))}, rs, source)
 		reply, err := m.gateway.OperatorCall(r.Context(), feature.Principal(r), &protocol.Operate{Call: call})
 		if err != nil {
 			return err

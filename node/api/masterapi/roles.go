@@ -102,7 +102,7 @@ func (m *masterAPI) quota(w http.ResponseWriter, r *http.Request) error {
 		if role == "" {
 			return api.Errorf(http.StatusBadRequest, "Failed to parse remove quota request for path '%s': name the role behind /quota/", r.URL.Path)
 		}
-		return m.operate(w, r, &master.Call{Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String(role)}})
+		return m.operate(w, r, &master.Call{Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: new(role)}})
 	}
 	return m.read("", func(w *encode.Writer, r *http.Request, v *view.View) error {
 		w.Message(visibleQuota(m.cfg, r, v.Quota()))

@@ -10,8 +10,6 @@ import (
 	"net/url"
 	"sync"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/api/encode"
 	"muster/node/api/files"
@@ -221,7 +219,7 @@ func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 	if id == "" {
 		return api.Errorf(http.StatusBadRequest, "Missing 'frameworkId' query parameter")
 	}
-	call := &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{FrameworkId: &mesos.FrameworkID{Value: proto.String(id)}}}
+	call := &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{FrameworkId: &mesos.FrameworkID{Value: new(id)}}}
 	return m.operate(w, r, call)
 }
 

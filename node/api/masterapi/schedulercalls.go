@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/api"
 	"muster/node/feature"
 	"muster/node/gateway"
@@ -58,7 +56,7 @@ func streamID(r *http.Request) *string {
 	if len(r.Header.Values(streamHeader)) == 0 {
 		return nil
 	}
-	return proto.String(r.Header.Get(streamHeader))
+	return new(r.Header.Get(streamHeader))
 }
 
 // NewInProcess returns the scheduler API for a framework that runs in this process, which needs no credentials.

@@ -111,7 +111,7 @@ func (s *subscriberState) agentRemoved(id string) []*master.Event {
 	}
 	delete(s.agents, id)
 	return []*master.Event{{Type: master.Event_AGENT_REMOVED.Enum(), AgentRemoved: &master.Event_AgentRemoved{
-		AgentId: &mesos.AgentID{Value: proto.String(id)},
+		AgentId: &mesos.AgentID{Value: new(id)},
 	}}}
 }
 

@@ -117,7 +117,7 @@ func TestOnlyUnsetFieldsGetTheirDefaults(t *testing.T) {
 	if err := setting.ApplyDefaults(&c, setting.FromStruct[config]()); err != nil {
 		t.Fatal(err)
 	}
-	if want := (config{Wait: time.Second, Keep: -1, On: "on", Share: .5, web: web{Port: 80}}); c != want {
+	if want := (config{Wait: time.Second, Keep: -1, On: "on", Share: .5, Port: 80}); c != want {
 		t.Errorf("got %+v, want %+v", c, want)
 	}
 }

@@ -123,7 +123,7 @@ func (p *progress) Move(m rollout.Member, _ waves.State) {
 
 func (p *progress) Send(ctx context.Context, m rollout.Member, apply bool) (func(*rollout.Tx) error, error) {
 	n := p.nodes[m.Peer]
-	o := order{Stored: Stored{ID: n.Attempt.ID}, Timeout: p.Spec().Timeout, Deferred: !apply}
+	o := order{ID: n.Attempt.ID, Timeout: p.Spec().Timeout, Deferred: !apply}
 	if o.Withdrawn = n.Attempt.Digest != n.Wanted.Digest(); !o.Withdrawn {
 		o.Values = n.Wanted
 	}

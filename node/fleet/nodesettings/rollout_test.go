@@ -204,7 +204,7 @@ func TestNodeRejectsHarmfulChanges(t *testing.T) {
 			"resources=cpus:1;disk:10": "<nil>",
 		} {
 			key, text, _ := strings.Cut(pair, "=")
-			if err := n.stage(order{Stored: Stored{Values: profile.Values{key: {Text: text}}}}); !strings.Contains(fmt.Sprint(err), want) {
+			if err := n.stage(order{Values: profile.Values{key: {Text: text}}}); !strings.Contains(fmt.Sprint(err), want) {
 				w.Errorf("%s: got %v, want %q", pair, err, want)
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
 	"muster/node/fleet/rollout"
-	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 )
 
@@ -24,7 +23,7 @@ func TestResponseToAnEarlierAttemptIsIgnored(t *testing.T) {
 		_, end := terms.Begin(t.Context(), 1)
 		t.Cleanup(end)
 		f, tx := New(waves.Reboot, Config{Terms: terms, Client: failingNode{}}), &rollout.Tx{Batch: feature.NewBatch(terms)}
-		p, m := &progress{f, tx, map[string]entry{}}, rollout.Member{Node: selector.Node{Peer: "a"}}
+		p, m := &progress{f, tx, map[string]entry{}}, rollout.Member{Peer: "a"}
 		p.Move(m, waves.Changing)
 		store, err := p.Send(t.Context(), m, true)
 		if err != nil {

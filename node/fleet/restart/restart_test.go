@@ -18,7 +18,6 @@ import (
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
 	"muster/node/fleet/rollout"
-	"muster/node/fleet/selector"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
@@ -123,7 +122,7 @@ func (w *world) Facts() rollout.Facts {
 	defer w.mu.Unlock()
 	f := rollout.Facts{Epoch: w.epoch}
 	for _, name := range slices.Sorted(maps.Keys(w.nodes)) {
-		m := rollout.Member{Node: selector.Node{Peer: name, Name: name}, Alive: !w.nodes[name].offline, InSync: true}
+		m := rollout.Member{Peer: name, Name: name, Alive: !w.nodes[name].offline, InSync: true}
 		if name >= "x" {
 			m.Role = waves.Voter
 		}

@@ -43,7 +43,7 @@ func TestMemberIsOutdatedIfKnownToRunThePreviousRelease(t *testing.T) {
 			labels: map[string]string{peers.KindsLabel: previous, ConsentLabel: OnTrial}, onTrial: true,
 		},
 	} {
-		d := directory.Node{Record: directory.Record{Labels: c.labels}}
+		d := directory.Node{Labels: c.labels}
 		m := describeMember(selector.Node{Peer: "a"}, d, consensus.Status{}, time.Time{})
 		if m.Outdated != c.outdated || m.OnTrial != c.onTrial {
 			t.Errorf("%s: got %+v", name, m)
@@ -52,7 +52,7 @@ func TestMemberIsOutdatedIfKnownToRunThePreviousRelease(t *testing.T) {
 }
 
 func TestTargetNamesNodes(t *testing.T) {
-	f := Facts{Members: []Member{{Node: selector.Node{Peer: "id", Name: "shop"}}}}
+	f := Facts{Members: []Member{{Peer: "id", Name: "shop"}}}
 	s := selector.Selector{Nodes: []string{"id", "hq"}}
 	if got := f.WithNames(s).String(); got != "node shop or hq" || s.Nodes[0] != "id" {
 		t.Errorf("got %q from %v", got, s)

@@ -16,7 +16,7 @@ import (
 func runTrial(t *testing.T, h Health, test ContainerTest) (cause string) {
 	from, to := io.Pipe()
 	d := &Daemon{self: handover{OnTrial: true}, supervisor: to, state: state{setup: setup{Settings: []byte("old")}}}
-	d.change.Store(&staged{Kind: Settings, Timeout: time.Minute, setup: setup{Settings: []byte("new")}})
+	d.change.Store(&staged{Kind: Settings, Timeout: time.Minute, Settings: []byte("new")})
 	c := &child{reports: make(chan report), exited: make(chan struct{})}
 	defer close(c.exited)
 	defer from.Close()

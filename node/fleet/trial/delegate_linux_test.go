@@ -14,7 +14,7 @@ func TestRootDoesNotRunAnotherUsersBinary(t *testing.T) {
 	dir := t.TempDir()
 	s := storeIn(dir)
 	installed, err := digestOfFile(ownBinary)
-	upgraded := state{setup: setup{Binary: "planted", Installed: installed}}
+	upgraded := state{Binary: "planted", Installed: installed}
 	if err := errors.Join(err, s.create(), s.write(stateFile, upgraded), os.Chown(dir, 1234, 1234)); err != nil {
 		t.Fatal(err)
 	}

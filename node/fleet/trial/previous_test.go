@@ -15,7 +15,7 @@ func TestPreviousBinaryOutlastsUpgradeAndFailedRollback(t *testing.T) {
 	d := &Daemon{store: s, self: handover{OnTrial: true, OperationKind: 40}}
 	for _, step := range [][2]string{{first, second}, {second, first}} {
 		d.state.Binary = step[0]
-		d.change.Store(&staged{Kind: Binary, setup: setup{Binary: step[1]}})
+		d.change.Store(&staged{Kind: Binary, Binary: step[1]})
 		if err := cmp.Or(firstErr, secondErr, d.KeepPrevious(), s.prune(second)); err != nil {
 			t.Fatal(err)
 		}

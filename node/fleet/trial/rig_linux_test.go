@@ -135,7 +135,7 @@ func upgrade(t *testing.T, id, binary string) request {
 }
 
 func configure(settings string) request {
-	return request{Change: Change{Kind: Settings, ID: settings, Settings: []byte(settings)}}
+	return request{Kind: Settings, ID: settings, Settings: []byte(settings)}
 }
 
 // process is a running fake daemon.

@@ -225,8 +225,8 @@ func (n *fakeNode) Stage(c trial.Change) error {
 
 func validRequest() release.Request {
 	return release.Request{Tarballs: []release.Tarball{{
-		Manifest: release.Manifest{Version: newVersion, Architecture: runtime.GOARCH, Operations: registry.NewestKind()},
-		Digest:   "sha256:" + strings.Repeat("0", 64),
+		Version: newVersion, Architecture: runtime.GOARCH, Operations: registry.NewestKind(),
+		Digest: "sha256:" + strings.Repeat("0", 64),
 	}}}
 }
 

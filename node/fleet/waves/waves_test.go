@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/node/fleet/selector"
 	"muster/node/frameworks/definition"
 )
 
@@ -41,7 +40,7 @@ func newWorld(t *testing.T, voters, workers int, p Policy) *world {
 	}
 	for i, role := range slices.Concat([]Role{Leader}, slices.Repeat([]Role{Voter}, voters-1), make([]Role, workers)) {
 		name := strconv.Itoa(i)
-		w.nodes = append(w.nodes, Node{Node: selector.Node{Peer: name, Name: name}, Role: role, State: Pending, InSync: true})
+		w.nodes = append(w.nodes, Node{Peer: name, Name: name, Role: role, State: Pending, InSync: true})
 	}
 	return w
 }

@@ -10,8 +10,8 @@ import (
 
 func TestOnlyImagesWithoutLiveHoldersAreDifferences(t *testing.T) {
 	got := describeLostImages([]images.ImageStatus{
-		{Image: images.Image{Name: "held:1", Holders: []string{"a"}}, Nodes: []string{"w1"}},
-		{Image: images.Image{Name: "lost:1", Holders: []string{"b"}}},
+		{Name: "held:1", Holders: []string{"a"}, Nodes: []string{"w1"}},
+		{Name: "lost:1", Holders: []string{"b"}},
 	})
 	if len(got) != 1 || got[0].Kind != recovery.LostImage || !strings.Contains(got[0].What, "lost:1") ||
 		!strings.Contains(got[0].Remedy, "muster image push") {

@@ -24,7 +24,7 @@ func TestPatternMatchesWholeValuesWithLookarounds(t *testing.T) {
 			t.Fatal(err)
 		}
 		for want, values := range map[bool]string{true: c.matches, false: c.others} {
-			for _, value := range strings.Fields(values) {
+			for value := range strings.FieldsSeq(values) {
 				if got, err := p.Match(value); got != want || err != nil {
 					t.Errorf("pattern %s: Match(%q) = %v, %v; want %v", c.expr, value, got, err, want)
 				}

@@ -91,7 +91,7 @@ func TestSynonymsNameRealFields(t *testing.T) {
 		return s.lookup(nil).fields != nil && s.hasVisible(path)
 	}
 	for word, candidates := range synonyms {
-		for _, path := range strings.Fields(candidates) {
+		for path := range strings.FieldsSeq(candidates) {
 			if !occursIn(appSchema, path) && !occursIn(podSchema, path) && !occursIn(groupSchema, path) {
 				t.Errorf("the synonym %s refers to field %s, which does not exist", word, path)
 			}
@@ -109,7 +109,7 @@ func TestExpectsString(t *testing.T) {
 		false: `instances cpus env ports resourceLimits.cpus unreachableStrategy tty tasksRunning zebra apps scaleBy
 			healthChecks.port containers.resources.mem apps.instances labels.A.B`,
 	} {
-		for _, path := range strings.Fields(paths) {
+		for path := range strings.FieldsSeq(paths) {
 			if ExpectsString(strings.Split(path, ".")) != want {
 				t.Errorf("%s: want %v", path, want)
 			}

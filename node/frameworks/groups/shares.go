@@ -43,7 +43,7 @@ func (f *Feature) withShares(
 		if _, listed := tenants.Settings[id]; !listed && id != tenant.Ungrouped && strings.HasPrefix(id, "/") && visible(id) {
 			used := tenant.AmountsOf(c.Used).ByName()
 			list = append(list, tenant.Status{
-				Settings: tenant.Settings{ID: id}, Used: used, Implicit: true,
+				ID: id, Used: used, Implicit: true,
 				IsolatedByDefault: tenants.IsIsolatedByDefault(id),
 			})
 		}

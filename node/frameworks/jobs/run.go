@@ -142,7 +142,7 @@ func (s *Scheduler) createRun(j *job, due time.Time) *run {
 }
 
 func (s *Scheduler) addRun(j *job, id string) *run {
-	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now, Count: j.Run.count()}, job: j, template: j.template}
+	r := &run{ID: id, Job: j.ID, Created: s.now, Count: j.Run.count(), job: j, template: j.template}
 	r.Parameters, r.tasks = j.Run.defaults(), newTaskTable(j.Run, nil)
 	r.setRestartDeadline()
 	s.runs[id], j.active[id] = r, r

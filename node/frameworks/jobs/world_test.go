@@ -9,8 +9,6 @@ import (
 	"time"
 	"unsafe"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/offers/mesos"
@@ -193,7 +191,7 @@ func (w *world) call(c *scheduler.Call) {
 				if w.launched = append(w.launched, t); t.GetAgentId().GetValue() == w.rejecting {
 					w.send(&mesos.TaskStatus{
 						TaskId: t.GetTaskId(), State: mesos.TaskState_TASK_DROPPED.Enum(),
-						Source: mesos.TaskStatus_SOURCE_AGENT.Enum(), Message: proto.String("no room"),
+						Source: mesos.TaskStatus_SOURCE_AGENT.Enum(), Message: new("no room"),
 					})
 					continue
 				}
@@ -219,7 +217,7 @@ func offerOf(t testing.TB, agent string, cpus int) *mesos.Offer {
 	}
 	return &mesos.Offer{
 		Id: &mesos.OfferID{Value: &agent}, AgentId: &mesos.AgentID{Value: &agent}, Hostname: &agent,
-		AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("*")}, Resources: all.Allocate("*").Proto(),
+		AllocationInfo: &mesos.Resource_AllocationInfo{Role: new("*")}, Resources: all.Allocate("*").Proto(),
 	}
 }
 
@@ -247,7 +245,7 @@ func (w *world) send(status *mesos.TaskStatus) {
 func (w *world) report(task string, state mesos.TaskState) {
 	w.states[task] = state
 	w.send(&mesos.TaskStatus{
-		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: proto.String("a")}, State: &state,
+		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: new("a")}, State: &state,
 	})
 }
 

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/lib/backoff"
 	"muster/node/client"
 	"muster/node/feature"
@@ -44,7 +42,7 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 	f.running.Go(func() {
 		for ctx.Err() == nil {
 			if info.Id = nil; f.id != "" {
-				info.Id = &mesos.FrameworkID{Value: proto.String(f.id)}
+				info.Id = &mesos.FrameworkID{Value: new(f.id)}
 			}
 			// The failover timeout is too long to wait before reporting a problem.
 			err := client.Run(ctx, client.Framework{
@@ -85,7 +83,7 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 		if id := s.FrameworkID().GetValue(); id != f.id {
 			f.id = id
 			// Store the framework ID before any task is launched.
-			entry := &registry.Entry{Store: &f.r.cfg.Store, Key: proto.String(frameworkKey), Value: []byte(id)}
+			entry := &registry.Entry{Store: &f.r.cfg.Store, Key: new(frameworkKey), Value: []byte(id)}
 			if err := f.r.store(ctx, f.term, []*registry.Entry{entry}); err != nil {
 				return err
 			}

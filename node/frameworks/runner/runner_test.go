@@ -8,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/feature/featuretest"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
@@ -32,7 +30,7 @@ func (c *counter) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []string) 
 		return nil, nil, nil
 	}
 	c.written = c.n
-	return []*registry.Entry{{Store: proto.String("counts"), Key: proto.String("n"), Value: []byte{c.n}}}, nil, []string{"counted"}
+	return []*registry.Entry{{Store: new("counts"), Key: new("n"), Value: []byte{c.n}}}, nil, []string{"counted"}
 }
 
 // A change that cannot be stored has no effect. The caller gets an error, and the restored Core does not contain the
@@ -95,7 +93,7 @@ func (c *wide) TakeOutput() (out []*registry.Entry, _ []*scheduler.Call, _ []str
 	}
 	c.written = c.n
 	for _, key := range []string{"a", "b", "c"} {
-		out = append(out, &registry.Entry{Store: proto.String("counts"), Key: &key, Value: make([]byte, 300<<10)})
+		out = append(out, &registry.Entry{Store: new("counts"), Key: &key, Value: make([]byte, 300<<10)})
 	}
 	return out, nil, nil
 }

@@ -10,7 +10,7 @@ import (
 func TestReportCountsTheEvictionsOfVisibleWorkloads(t *testing.T) {
 	c := fullCluster()
 	for _, id := range []string{"etl.nightly", OtherFrameworks} {
-		c.Histories[id] = workload.Summary{Day: workload.Day{Evictions: 2, LostCPUSeconds: 1800}}
+		c.Histories[id] = workload.Summary{Evictions: 2, LostCPUSeconds: 1800}
 	}
 	all, own := c.Report(acl.Grant{}, MinHistory{}), c.Report(acl.Grant{Group: "/etl"}, MinHistory{})
 	want := Evictions{Count: 2, LostCPUHours: 0.5}

@@ -81,7 +81,7 @@ func TestOtherFrameworksCannotWriteAWorkloadsHistory(t *testing.T) {
 }
 
 func TestThrottledServiceKeepsItsCPUs(t *testing.T) {
-	s := workload.Summary{Day: workload.Day{Seconds: 1000, CPUSeconds: 20, ThrottledSeconds: 5, PeakMem: 1}}
+	s := workload.Summary{Seconds: 1000, CPUSeconds: 20, ThrottledSeconds: 5, PeakMem: 1}
 	if got := Advise("/web", &definition.App{CPUs: 2}, s, MinHistory{}).Recommended.CPUs; got != 2 {
 		t.Errorf("got %v CPUs, want 2", got)
 	}

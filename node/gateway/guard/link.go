@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/feature"
 	"muster/node/link"
 	"muster/offers/core/cluster"
@@ -95,7 +93,7 @@ func needsUser(m *protocol.GatewayToMaster) bool {
 
 // reject responds to a message, if the gateway expects a response.
 func (l *guardedLink) reject(m *protocol.GatewayToMaster, why error) error {
-	reply := &protocol.Reply{Code: proto.Uint32(uint32(feature.Status(why))), Message: proto.String(why.Error())}
+	reply := &protocol.Reply{Code: new(uint32(feature.Status(why))), Message: new(why.Error())}
 	switch msg := m.GetMessage().(type) {
 	case *protocol.GatewayToMaster_Subscribe:
 		return l.rejectSubscription(msg.Subscribe, why)

@@ -121,7 +121,7 @@ func (g *Guard) Open(
 	if t == nil {
 		return 0, nil, link.ErrNotLeading
 	}
-	l := &agentLink{Sender: down, term: t, signer: signer{peer: peer}, sequence: t.linksOpened.Add(1)}
+	l := &agentLink{Sender: down, term: t, peer: peer, sequence: t.linksOpened.Add(1)}
 	if t.secured() {
 		if l.key, err = t.ensureKey(); err != nil {
 			return 0, nil, err

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/replay/record"
 )
 
@@ -131,7 +129,7 @@ func (f *files) step(s *record.Step) error {
 			return err
 		}
 		f.part++
-		h := &record.Header{Format: f.header.Format, Version: f.header.Version, MasterId: f.header.MasterId, Part: proto.Uint32(uint32(f.part))}
+		h := &record.Header{Format: f.header.Format, Version: f.header.Version, MasterId: f.header.MasterId, Part: new(uint32(f.part))}
 		if err := f.open(h); err != nil {
 			return err
 		}
@@ -163,7 +161,7 @@ func (f *files) finish(reason string) error {
 		}
 		f.out = bufio.NewWriter(f.file)
 	}
-	err := f.write(&record.Entry{Entry: &record.Entry_End{End: &record.End{Reason: proto.String(reason)}}})
+	err := f.write(&record.Entry{Entry: &record.Entry_End{End: &record.End{Reason: new(reason)}}})
 	return errors.Join(err, f.close())
 }
 

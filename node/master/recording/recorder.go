@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/registry"
 	"muster/offers/replay"
@@ -163,7 +161,7 @@ func (r *Recorder) begin() error {
 		return err
 	}
 	r.facts = nil
-	h.Version = proto.String(r.cfg.Version)
+	h.Version = new(r.cfg.Version)
 	return r.files.begin(r.redact.Redact(h).(*record.Header), r.core.Term, r.core.Elected)
 }
 
@@ -171,10 +169,10 @@ func (r *Recorder) begin() error {
 // writer from falling behind and losing inputs.
 func (r *Recorder) write(s step) error {
 	e := replay.RecordStep(s.now, s.in)
-	e.Number = proto.Uint64(s.number)
+	e.Number = new(s.number)
 	e = r.redact.Redact(e).(*record.Step)
 	if s.failed {
-		e.Failed = proto.Bool(true)
+		e.Failed = new(true)
 	} else if len(r.queue) <= cap(r.queue)/2 {
 		if err := r.addEffects(e, s.effects); err != nil {
 			return err
@@ -192,7 +190,7 @@ func (r *Recorder) addEffects(e *record.Step, effects []offers.Effect) error {
 	if err != nil {
 		return err
 	}
-	e.EffectCount, e.EffectsHash = proto.Uint32(uint32(len(list))), proto.Uint64(record.Hash(b))
+	e.EffectCount, e.EffectsHash = new(uint32(len(list))), new(record.Hash(b))
 	if r.cfg.Effects {
 		e.Effects = list
 	}

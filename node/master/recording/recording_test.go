@@ -67,7 +67,7 @@ func (l *scenario) agents(n int) *scenario {
 		l.link++
 		l.step(offers.AgentConnected{Link: l.link, Peer: "p"})
 		l.step(offers.FromAgent{Link: l.link, Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: &protocol.Register{
-			Agent: &mesos.AgentInfo{Hostname: proto.String("host")}}}}})
+			Agent: &mesos.AgentInfo{Hostname: new("host")}}}}})
 	}
 	return l
 }
@@ -251,7 +251,7 @@ func TestTruncatedRecordingYieldsCompleteSteps(t *testing.T) {
 func TestRecordingOfALaterFormatIsRefused(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.000.rec")
 	b, err := record.Append([]byte(record.Magic), &record.Entry{Entry: &record.Entry_Header{Header: &record.Header{
-		Format: proto.Uint32(record.Format + 1), Version: proto.String("9.9")}}})
+		Format: proto.Uint32(record.Format + 1), Version: new("9.9")}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +292,7 @@ func TestReplayReportsFirstDifferingStep(t *testing.T) {
 		i := -1
 		for j, e := range s.GetEffects() {
 			if m := e.GetToAgent().GetMessage().GetRegistered(); m != nil {
-				m.AgentId.Value = proto.String("forged")
+				m.AgentId.Value = new("forged")
 				i = j
 			}
 		}

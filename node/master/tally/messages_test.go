@@ -4,8 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -17,7 +15,7 @@ func TestMessagesHaveTheNamesOfMesos(t *testing.T) {
 	}
 	for want, in := range map[string]offers.Input{
 		"register_slave":     offers.FromAgent{Message: agent(nil)},
-		"reregister_slave":   offers.FromAgent{Message: agent(&mesos.AgentID{Value: proto.String("S1")})},
+		"reregister_slave":   offers.FromAgent{Message: agent(&mesos.AgentID{Value: new("S1")})},
 		"status_update":      offers.FromAgent{Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{}}},
 		"register_framework": offers.FromGateway{Message: &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{}}}},
 		"":                   offers.FromAgent{Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{}}},

@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/consensus"
 	"muster/node/config"
 	"muster/node/frameworks/recovery"
@@ -152,7 +150,7 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.CA, 
 		return 0, err
 	}
 	if err := state.Apply(&registry.Op{Op: &registry.Op_Recovery{Recovery: &registry.Recovery{
-		Epoch: &epoch, Mandate: mandate, PeerId: proto.String(string(peer)), Time: proto.Int64(time.Now().UnixNano()),
+		Epoch: &epoch, Mandate: mandate, PeerId: new(string(peer)), Time: new(time.Now().UnixNano()),
 	}}}); err != nil {
 		return 0, err
 	}

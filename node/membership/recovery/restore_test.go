@@ -114,7 +114,7 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	number, now := next.Generation(), time.Now()
-	rotation := &registry.Rotation{Number: &number, CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover, Began: proto.Int64(now.UnixNano())}
+	rotation := &registry.Rotation{Number: &number, CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover, Began: new(now.UnixNano())}
 	begin := &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: &registry.BeginRotation{Rotation: rotation}}}
 	for _, step := range []struct {
 		name string
@@ -122,11 +122,11 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 	}{
 		{"introduced", func() (*registry.Op, error) { return begin, nil }},
 		{"issuing", func() (*registry.Op, error) {
-			return &registry.Op{Op: &registry.Op_IssueAnew{IssueAnew: &registry.IssueAnew{Number: &number, Time: proto.Int64(now.UnixNano())}}}, nil
+			return &registry.Op{Op: &registry.Op_IssueAnew{IssueAnew: &registry.IssueAnew{Number: &number, Time: new(now.UnixNano())}}}, nil
 		}},
 		{"retired", func() (*registry.Op, error) {
 			retirement, err := next.Retire()
-			return &registry.Op{Op: &registry.Op_RetireAuthority{RetireAuthority: &registry.RetireAuthority{Number: &number, Retirement: retirement, Time: proto.Int64(now.UnixNano())}}}, err
+			return &registry.Op{Op: &registry.Op_RetireAuthority{RetireAuthority: &registry.RetireAuthority{Number: &number, Retirement: retirement, Time: new(now.UnixNano())}}}, err
 		}},
 	} {
 		op, err := step.op()

@@ -86,7 +86,7 @@ func (f *Feature) serveSecure(r *http.Request, request apitypes.SecureRequest) (
 	}
 	if plan.Secured = true; createAdmin {
 		feature.ReportChanged(ctx, request.Admin)
-		add := users.AddRequest{Name: request.Admin, Grant: acl.Grant{Role: acl.Admin}, Force: true}
+		add := users.AddRequest{Name: request.Admin, Role: acl.Admin, Force: true}
 		add.Caller = caller
 		issued, err := f.Users.Store().Add(ctx, add)
 		if err != nil {

@@ -180,7 +180,7 @@ func TestCrashLoopsLeaveRoomForOtherReports(t *testing.T) {
 // A record from the future would never expire, and would count as its service's latest failure.
 func TestReportFromTheFutureIsRejected(t *testing.T) {
 	r := feature.WithSender(httptest.NewRequest(http.MethodPost, "/", nil), feature.Sender{Peer: "one"})
-	in := report{TaskFailure: apitypes.TaskFailure{Framework: "f", Task: "shop_web.1"}, Age: -time.Hour}
+	in := report{Framework: "f", Task: "shop_web.1", Age: -time.Hour}
 	if _, err := newLeader(t).serveReport(r, in); !errors.Is(err, feature.ErrRefused) {
 		t.Errorf("got %v", err)
 	}

@@ -109,7 +109,7 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]
 		into.Silences = append(into.Silences, problems.Silence{
-			SilenceMark: problems.SilenceMark{ID: id, Until: s.Until}, Kind: s.Kind, Service: s.Service,
+			ID: id, Until: s.Until, Kind: s.Kind, Service: s.Service,
 			Nodes: selectNodes(s.Selector, members),
 		})
 	}

@@ -204,7 +204,7 @@ func TestVoterReportsLostLeader(t *testing.T) {
 
 func TestNewLeaderResolvesProblemThatItNeverSaw(t *testing.T) {
 	box, now := newOutbox(Hook{Severity: problems.Warning}), time.Now()
-	box.inherit(delivery{Problem: problems.Problem{Kind: problems.NodeDown}}, now)
+	box.inherit(delivery{Kind: problems.NodeDown}, now)
 	now = now.Add(takeoverDelay)
 	box.observe(nil, nil, now)
 	if m := box.changes(now); len(m.Resolved) != 1 {

@@ -242,7 +242,7 @@ func TestProblemThatOutlastsItsSilenceIsSent(t *testing.T) {
 	testFleet(t, Generic, "0s", 3, func(f *fleet) {
 		f.Nodes[0].State = "silent"
 		f.pass(time.Minute)
-		f.Silences = []problems.Silence{{SilenceMark: problems.SilenceMark{ID: "a", Until: time.Now().Add(time.Hour)}}}
+		f.Silences = []problems.Silence{{ID: "a", Until: time.Now().Add(time.Hour)}}
 		f.Nodes[1].State, f.Nodes[2].State = "silent", "silent"
 		f.pass(59 * time.Minute)
 		f.expectNamed("shop", 1, 0)

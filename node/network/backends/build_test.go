@@ -62,8 +62,8 @@ func input(t *testing.T, principal string, tasks ...string) cluster {
 		v.Apply(view.TaskEvent(task, nil, false))
 	}
 	return cluster{
-		View:    v,
-		Catalog: Catalog{Definitions: []services.NetworkDefinition{{ID: "/shop/db", Ports: []services.DeclaredPort{{Port: 5432}}}}},
+		View:        v,
+		Definitions: []services.NetworkDefinition{{ID: "/shop/db", Ports: []services.DeclaredPort{{Port: 5432}}}},
 		Hosts: map[string]Host{
 			"inside": {
 				Node: "a", Address: netip.MustParseAddr("10.213.0.1"),

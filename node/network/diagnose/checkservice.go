@@ -35,7 +35,7 @@ type ServiceCheck struct {
 // CheckService checks the connectivity from a node to a service. This includes the path to a node that runs one of the
 // service's backends.
 func CheckService(ctx context.Context, cluster Cluster, request ServiceCheck) Result {
-	c := &serviceChecker{checker: checker{cluster: cluster}, ServiceCheck: request}
+	c := &serviceChecker{cluster: cluster, ServiceCheck: request}
 	c.run(ctx)
 	return c.Result
 }

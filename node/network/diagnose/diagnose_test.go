@@ -141,7 +141,7 @@ func TestCheckNodesNamesTheFirstStepThatFails(t *testing.T) {
 
 func TestCheckServiceNamesTheFirstStepThatFails(t *testing.T) {
 	refuse := func(w *world) {
-		w.probe.Backends = []Connection{{Task: "db.1", Node: "B", NodeName: "b", Attempt: Attempt{Error: "refused"}}}
+		w.probe.Backends = []Connection{{Task: "db.1", Node: "B", NodeName: "b", Error: "refused"}}
 	}
 	allow := func(id string) func(*world) { return func(w *world) { w.db().AllowFrom = []string{id} } }
 	for name, s := range map[string]scenario{

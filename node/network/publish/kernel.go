@@ -16,7 +16,7 @@ func (c Config) Forwards(m *netmap.Map) (all []cluster.Forward) {
 			continue
 		}
 		f := cluster.Forward{
-			Port: cluster.Port{Protocol: "tcp", Number: key.port}, Address: key.ip, Backends: t.usable, Running: t.running,
+			Protocol: "tcp", Number: key.port, Address: key.ip, Backends: t.usable, Running: t.running,
 			Remote: t.remote && !t.port.Local, YieldsToFirewall: c.YieldToFirewall,
 		}
 		if key.udp {

@@ -34,7 +34,7 @@ func drawMap(t *rapid.T) *netmap.Map {
 	for _, n := range rapid.SliceOf(small).Draw(t, "groups") {
 		id := fmt.Sprint("/", n)
 		m.Groups[id] = &netmap.Group{HostNetwork: rapid.Bool().Draw(t, "host network")}
-		m.JobTasks[fmt.Sprint(n)] = &netmap.JobTask{Backend: netmap.Backend{Address: ip()}, Group: id}
+		m.JobTasks[fmt.Sprint(n)] = &netmap.JobTask{Address: ip(), Group: id}
 	}
 	return m
 }

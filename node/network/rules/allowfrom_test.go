@@ -18,7 +18,7 @@ func TestConfinedHostDoesNotBypassAllowFrom(t *testing.T) {
 	worker := m.Nodes["2"]
 	worker.Confined, worker.Unverified, worker.Ingress = true, true, true
 	got := Convert(m, Conditions{}).Restrictions[0]
-	exposed := []cluster.Exception{{Port: cluster.Port{Protocol: "tcp", Number: 8080}, Source: worker.Address()}}
+	exposed := []cluster.Exception{{Protocol: "tcp", Number: 8080, Source: worker.Address()}}
 	if fmt.Sprint(got.Sources) != "[10.213.1.2 10.213.2.2]" || !slices.Equal(got.Exceptions, exposed) {
 		t.Errorf("got %+v, want only the two tasks, and the exposed port for the worker", got)
 	}
@@ -33,7 +33,7 @@ func TestIsolatedGroupCoversJobsButNotPublishedPorts(t *testing.T) {
 		"b": {Backend: backend("10.213.3.2", netmap.Ready), Path: "/shop2/report", Group: "/shop2"},
 	}
 	spec := Convert(m, Conditions{})
-	published := []cluster.Exception{{Port: cluster.Port{Protocol: "tcp", Number: 8080}}}
+	published := []cluster.Exception{{Protocol: "tcp", Number: 8080}}
 	if len(spec.VIPs) != 1 || len(spec.Restrictions) != 2 || !slices.Equal(spec.Restrictions[0].Exceptions, published) {
 		t.Fatalf("got %+v, want one VIP, two restrictions and the published port open", spec)
 	}

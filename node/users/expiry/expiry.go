@@ -79,7 +79,7 @@ func listAPITokens(read func(func(*registry.State))) (all []token, _ error) {
 				continue
 			}
 			all = append(all, token{
-				Token:   problems.Token{ID: t.ID, User: name, Expires: t.Expires},
+				ID: t.ID, User: name, Expires: t.Expires,
 				purpose: t.Description, created: t.Created, leavesNoTrace: u.Role == acl.Viewer,
 				lastUse: func() time.Time {
 					var records map[string][]byte

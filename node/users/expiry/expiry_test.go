@@ -58,7 +58,7 @@ func store(t *testing.T, s *registry.State, store, key string, record any) {
 }
 
 func addAPITokens(t *testing.T, s *registry.State, h history) {
-	u := users.User{Name: "ci", Grant: acl.Grant{Role: acl.Deployer}}
+	u := users.User{Name: "ci", Role: acl.Deployer}
 	if u.Tokens = []users.Token{{ID: "first", Created: day(0), Expires: day(h.lifetime)}}; h.untraced {
 		u.Role = acl.Viewer
 	}
@@ -126,7 +126,7 @@ func TestSuccessorOfJoinTokenHasTheSameOptions(t *testing.T) {
 	}
 	const want = "`muster token create --role worker --uses 0 --pool spot --label site=north " +
 		"--temporary --remove-after 1m0s --ttl 30d`"
-	found := problems.Find(&problems.Snapshot{Time: day(25), Cluster: problems.Cluster{Tokens: tokens}})
+	found := problems.Find(&problems.Snapshot{Time: day(25), Tokens: tokens})
 	if len(found) != 1 || !strings.Contains(found[0].Remedy, want) {
 		t.Errorf("got %+v, want one problem with the remedy %s", found, want)
 	}

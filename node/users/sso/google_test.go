@@ -22,7 +22,7 @@ type googleRig struct {
 
 func newGoogleRig(t *testing.T) googleRig {
 	r := googleRig{newLeader(t), Provider{
-		Name: "g", Settings: Settings{Issuer: googleIssuer, ClientSecret: "secret"},
+		Name: "g", Issuer: googleIssuer, ClientSecret: "secret",
 		Rules: map[string]Rule{
 			"staff": rule(acl.Admin, "email=*@example.com"),
 			"gmail": rule(acl.Viewer, "email=bob@gmail.com"),

@@ -90,7 +90,7 @@ func newLeader(t *testing.T) *rig {
 	r.endTerm = func() {}
 	r.elect()
 	t.Cleanup(func() { r.endTerm() })
-	_, err := r.feature.cfg.Users.Add(t.Context(), users.AddRequest{Name: "ann", Grant: acl.Grant{Role: acl.Admin}})
+	_, err := r.feature.cfg.Users.Add(t.Context(), users.AddRequest{Name: "ann", Role: acl.Admin})
 	must(t, err)
 	return r
 }
@@ -144,7 +144,7 @@ func newRig(t *testing.T) *rig {
 }
 
 func rule(role acl.Role, conditions string) Rule {
-	r := Rule{Claims: map[string]string{}, Grant: acl.Grant{Role: role}}
+	r := Rule{Claims: map[string]string{}, Role: role}
 	for condition := range strings.FieldsSeq(conditions) {
 		name, value, _ := strings.Cut(condition, "=")
 		r.Claims[name] = value

@@ -209,7 +209,7 @@ func TestFrequentLoginsAreLimitedAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newLeader(t).feature
 		synctest.Wait()
-		p := Provider{Name: "ci", Settings: Settings{CI: true}}
+		p := Provider{Name: "ci", CI: true}
 		p.Rules = map[string]Rule{"a": rule(acl.Viewer, "sub=1"), "b": rule(acl.Viewer, "sub=2")}
 		must(t, f.providers.UpdateRecord(t.Context(), p.Name, func(stored *Provider) { *stored = p }))
 		signIn := func(subject string) error {
@@ -291,7 +291,7 @@ func TestRepeatedExchangeIsLimitedInTokensAndTime(t *testing.T) {
 func TestFormerAdminsProvidersAndRulesAreListed(t *testing.T) {
 	r := newRig(t)
 	store, forged := r.feature.cfg.Users, rule(acl.Admin, "sub=1")
-	_, err := store.Add(t.Context(), users.AddRequest{Name: "bob", Grant: acl.Grant{Role: acl.Admin}})
+	_, err := store.Add(t.Context(), users.AddRequest{Name: "bob", Role: acl.Admin})
 	must(t, err)
 	p, err := r.feature.find("ci")
 	must(t, err)

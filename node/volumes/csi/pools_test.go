@@ -14,7 +14,7 @@ func (namedPools) Pool(peer string) string { return peer }
 
 func TestControllerServesOnlyItsPool(t *testing.T) {
 	c := &Catalog{cluster: namedPools{}, reports: map[string]report{}, peers: map[string]string{}}
-	controller := []protocol.PluginStatus{{Plugin: protocol.Plugin{Name: "disk", Type: protocol.Controller}}}
+	controller := []protocol.PluginStatus{{Name: "disk", Type: protocol.Controller}}
 	c.Report(Node{Peer: "shops"}, controller)
 	v := Volume{Plugin: "disk", Secrets: map[string]string{"key": "/storage"}}
 	for peer, want := range map[string]bool{"shops": true, "office": false, "": false} {

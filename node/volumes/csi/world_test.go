@@ -336,7 +336,7 @@ func sourceOf(volume string, mode protocol.AccessMode) *mesos.Volume_Source {
 }
 
 func definition(name string, mode protocol.AccessMode) Definition {
-	return Definition{Volume: Volume{Plugin: "test", Name: name, Capability: protocol.Capability{AccessMode: mode}}}
+	return Definition{Plugin: "test", Name: name, Capability: protocol.Capability{AccessMode: mode}}
 }
 
 func (w *world) create(d Definition) {

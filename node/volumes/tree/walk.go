@@ -151,7 +151,7 @@ func (w *walker) examine(dir, fd int, name, at string) (*WalkEntry, error) {
 	inode := [2]uint64{st.Dev, st.Ino}
 	linked := st.Nlink > 1 && st.Mode&unix.S_IFMT != unix.S_IFDIR
 	if first, seen := w.links[inode]; linked && seen {
-		return &WalkEntry{Entry: Entry{Path: at, Link: first}}, nil
+		return &WalkEntry{Path: at, Link: first}, nil
 	}
 	f := entryOf(&st, at, fd)
 	if f.Type() == unix.S_IFLNK {

@@ -1,8 +1,6 @@
 package agents
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/protocol"
 	"muster/offers/view"
@@ -19,7 +17,7 @@ func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 		return nil
 	}
 	agents := max(1, len(m.Agents)+len(m.Recovered))
-	return proto.Uint32(uint32((maxHistoryTasks + agents - 1) / agents))
+	return new(uint32((maxHistoryTasks + agents - 1) / agents))
 }
 
 // HandleTaskHistory handles an agent's list of the tasks that completed before this leader was elected. The list is

@@ -1,8 +1,6 @@
 package agents
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -49,23 +47,23 @@ func (m *Lifecycle) drain(l cluster.Link, id uint64, call *master.Call_DrainAgen
 			return
 		}
 	}
-	config := &mesos.DrainConfig{MarkGone: proto.Bool(call.GetMarkGone())}
+	config := &mesos.DrainConfig{MarkGone: new(call.GetMarkGone())}
 	if g := call.GetMaxGracePeriod(); g != nil {
 		if !g.IsValid() || g.AsDuration() < 0 {
 			m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: 'drain_agent.max_grace_period' must be a non-negative duration")
 			return
 		}
-		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(g.AsDuration()))}
+		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: new(int64(g.AsDuration()))}
 	}
 	if d := call.GetDeadline(); d != nil {
 		if !d.IsValid() || d.AsDuration() < 0 {
 			m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: 'drain_agent.deadline' must be a non-negative duration")
 			return
 		}
-		config.Deadline = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(d.AsDuration()))}
+		config.Deadline = &mesos.DurationInfo{Nanoseconds: new(int64(d.AsDuration()))}
 	}
 	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_DrainAgent{DrainAgent: &registry.DrainAgent{
-		AgentId: cluster.AgentID(target), Config: config, Time: proto.Int64(m.Now.UnixNano()), ByNode: byNode,
+		AgentId: cluster.AgentID(target), Config: config, Time: new(m.Now.UnixNano()), ByNode: byNode,
 	}}}, func(a *cluster.Agent) {
 		m.stopOffers(a)
 		m.sendDrain(a)
@@ -165,11 +163,11 @@ func (m *Lifecycle) HandleNodeCall(l *cluster.Connection, id uint64, call *maste
 	owns := func(agent *mesos.AgentID) bool { return m.Registry.Agent(agent.GetValue()).GetPeerId() == l.Peer }
 	switch kind, drain := call.GetType(), call.GetDrainAgent(); {
 	case kind == master.Call_DRAIN_AGENT && owns(drain.GetAgentId()) && !drain.GetMarkGone():
-		m.drain(l.ID, id, drain, proto.Bool(true))
+		m.drain(l.ID, id, drain, new(true))
 	case kind == master.Call_DEACTIVATE_AGENT && owns(call.GetDeactivateAgent().GetAgentId()):
-		m.deactivate(l.ID, id, call.GetDeactivateAgent(), proto.Bool(true))
+		m.deactivate(l.ID, id, call.GetDeactivateAgent(), new(true))
 	case kind == master.Call_REACTIVATE_AGENT && owns(call.GetReactivateAgent().GetAgentId()):
-		m.reactivate(l.ID, id, call.GetReactivateAgent(), proto.Bool(true))
+		m.reactivate(l.ID, id, call.GetReactivateAgent(), new(true))
 	default:
 		m.Reply(l.ID, id, cluster.StatusForbidden,
 			"Without a user's token, a worker can only drain, deactivate and reactivate its own node: run `muster login ADDRESS`")

@@ -3,8 +3,6 @@ package agents
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/allocator"
 	"muster/offers/core/cluster"
 	"muster/offers/mesos"
@@ -81,11 +79,11 @@ func (m *Lifecycle) AgentView(a *cluster.Agent) *master.Response_GetAgents_Agent
 	was := m.Registry.Agent(a.ID)
 	fact := &master.Response_GetAgents_Agent{
 		AgentInfo:          a.Info,
-		Active:             proto.Bool(m.Offerable(a)),
-		Deactivated:        proto.Bool(was.GetDeactivated()),
+		Active:             new(m.Offerable(a)),
+		Deactivated:        new(was.GetDeactivated()),
 		DrainInfo:          m.drainInfo(a),
-		Version:            proto.String(a.Version),
-		Pid:                proto.String("slave(1)@" + a.Address),
+		Version:            new(a.Version),
+		Pid:                new("slave(1)@" + a.Address),
 		RegisteredTime:     cluster.TimeInfo(a.Registered),
 		ReregisteredTime:   cluster.TimeInfo(a.Reregistered),
 		TotalResources:     a.Capacity().ProtoLike(a.Info.GetResources()),
@@ -95,7 +93,7 @@ func (m *Lifecycle) AgentView(a *cluster.Agent) *master.Response_GetAgents_Agent
 		Withheld:           a.Withheld,
 	}
 	if was.GetDrainInfo() != nil {
-		fact.EstimatedDrainStartTime = &mesos.TimeInfo{Nanoseconds: proto.Int64(was.GetDrainStart())}
+		fact.EstimatedDrainStartTime = &mesos.TimeInfo{Nanoseconds: new(was.GetDrainStart())}
 	}
 	return fact
 }

@@ -59,7 +59,7 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 // rejectAgent sends an agent a Refused message and closes its link.
 func (m *Lifecycle) rejectAgent(l *cluster.Connection, message string, gone bool) {
 	m.SendToLink(l.ID, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{
-		Refused: &protocol.Refused{Message: proto.String(message), Gone: proto.Bool(gone)},
+		Refused: &protocol.Refused{Message: new(message), Gone: new(gone)},
 	}})
 	m.Disconnect(l.ID, message)
 }
@@ -85,7 +85,7 @@ func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	}
 	info := m.trustedInfo(l.Peer, withAgentID(reportedInfo(reg), id))
 	m.admitAgent(l, id, reg, &registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{
-		Agent: info, PeerId: proto.String(l.Peer), Incarnation: reg.Incarnation,
+		Agent: info, PeerId: new(l.Peer), Incarnation: reg.Incarnation,
 	}}})
 }
 
@@ -120,7 +120,7 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 			return
 		}
 		m.admitAgent(l, id, reg, &registry.Op{Op: &registry.Op_MarkAgentReachable{MarkAgentReachable: &registry.MarkAgentReachable{
-			Agent: m.trustedInfo(l.Peer, withAgentID(reportedInfo(reg), id)), PeerId: proto.String(l.Peer),
+			Agent: m.trustedInfo(l.Peer, withAgentID(reportedInfo(reg), id)), PeerId: new(l.Peer),
 		}}})
 	}
 }
@@ -317,7 +317,7 @@ func (m *Lifecycle) closeLink(a *cluster.Agent, reason string) {
 // sendRegistered confirms an agent's registration.
 func (m *Lifecycle) sendRegistered(a *cluster.Agent) {
 	m.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
-		AgentId: cluster.AgentID(a.ID), HeartbeatIntervalSeconds: proto.Float64(m.Config.AgentHeartbeat.Seconds()), History: m.historyShare(a),
+		AgentId: cluster.AgentID(a.ID), HeartbeatIntervalSeconds: new(m.Config.AgentHeartbeat.Seconds()), History: m.historyShare(a),
 	}}})
 }
 

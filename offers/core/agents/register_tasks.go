@@ -20,7 +20,7 @@ func (m *Lifecycle) adoptFrameworks(a *cluster.Agent, reg *protocol.Register) {
 		// An agent should list the framework of every task. If a framework is missing, use a placeholder so that the
 		// task is not lost.
 		if id := t.GetFrameworkId().GetValue(); id != "" && m.Frameworks[id] == nil {
-			m.adoptOrUpdateFramework(a, &mesos.FrameworkInfo{User: proto.String(t.GetUser()), Name: proto.String(id), Id: t.GetFrameworkId()})
+			m.adoptOrUpdateFramework(a, &mesos.FrameworkInfo{User: new(t.GetUser()), Name: new(id), Id: t.GetFrameworkId()})
 		}
 	}
 }

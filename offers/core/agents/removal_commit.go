@@ -3,8 +3,6 @@ package agents
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/core/cluster"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -77,13 +75,13 @@ func (m *Lifecycle) resumeWaiting(id string) {
 
 func markUnreachable(id string, since time.Time) *registry.Op {
 	return &registry.Op{Op: &registry.Op_MarkAgentUnreachable{MarkAgentUnreachable: &registry.MarkAgentUnreachable{
-		AgentId: cluster.AgentID(id), Time: proto.Int64(since.UnixNano()),
+		AgentId: cluster.AgentID(id), Time: new(since.UnixNano()),
 	}}}
 }
 
 func markGone(id string, at time.Time) *registry.Op {
 	return &registry.Op{Op: &registry.Op_MarkAgentGone{MarkAgentGone: &registry.MarkAgentGone{
-		AgentId: cluster.AgentID(id), Time: proto.Int64(at.UnixNano()),
+		AgentId: cluster.AgentID(id), Time: new(at.UnixNano()),
 	}}}
 }
 

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/operation"
 	"muster/offers/protocol"
@@ -18,7 +16,7 @@ func (c *Cluster) SendToAgent(a *Agent, msg *protocol.MasterToAgent) {
 }
 
 func (c *Cluster) SendToLink(id Link, msg *protocol.MasterToAgent) {
-	msg.Term = proto.Uint64(c.Config.Term)
+	msg.Term = new(c.Config.Term)
 	c.Emit(ToAgent{Link: id, Message: msg})
 }
 

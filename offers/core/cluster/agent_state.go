@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
@@ -35,7 +33,7 @@ func (c *Cluster) AgentState(id string) agentState {
 }
 
 func (c *Cluster) UnreachableSince(agent string) *mesos.TimeInfo {
-	return &mesos.TimeInfo{Nanoseconds: proto.Int64(c.Registry.Agent(agent).GetSince())}
+	return &mesos.TimeInfo{Nanoseconds: new(c.Registry.Agent(agent).GetSince())}
 }
 
 // agentChange is a change to an agent that has been proposed but not yet committed.

@@ -5,8 +5,6 @@ import (
 	"hash/maphash"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/allocator"
 	"muster/offers/lib/timers"
 	"muster/offers/mesos"
@@ -96,18 +94,18 @@ func TimeInfo(t time.Time) *mesos.TimeInfo {
 	if t.IsZero() {
 		return nil
 	}
-	return &mesos.TimeInfo{Nanoseconds: proto.Int64(t.UnixNano())}
+	return &mesos.TimeInfo{Nanoseconds: new(t.UnixNano())}
 }
 
-func AgentID(id string) *mesos.AgentID { return &mesos.AgentID{Value: proto.String(id)} }
+func AgentID(id string) *mesos.AgentID { return &mesos.AgentID{Value: new(id)} }
 
-func FrameworkID(id string) *mesos.FrameworkID { return &mesos.FrameworkID{Value: proto.String(id)} }
+func FrameworkID(id string) *mesos.FrameworkID { return &mesos.FrameworkID{Value: new(id)} }
 
-func TaskID(id string) *mesos.TaskID { return &mesos.TaskID{Value: proto.String(id)} }
+func TaskID(id string) *mesos.TaskID { return &mesos.TaskID{Value: new(id)} }
 
-func ExecutorID(id string) *mesos.ExecutorID { return &mesos.ExecutorID{Value: proto.String(id)} }
+func ExecutorID(id string) *mesos.ExecutorID { return &mesos.ExecutorID{Value: new(id)} }
 
-func OfferID(id string) *mesos.OfferID { return &mesos.OfferID{Value: proto.String(id)} }
+func OfferID(id string) *mesos.OfferID { return &mesos.OfferID{Value: new(id)} }
 
 // After schedules fire to run after d.
 func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {

@@ -125,9 +125,9 @@ func (f *Framework) Subscribed() bool { return f.Session != nil && f.Session.Est
 func (f *Framework) View(ended time.Time) *master.Response_GetFrameworks_Framework {
 	return &master.Response_GetFrameworks_Framework{
 		FrameworkInfo:      f.Info,
-		Active:             proto.Bool(f.Active()),
-		Connected:          proto.Bool(f.Subscribed()),
-		Recovered:          proto.Bool(f.Recovered()),
+		Active:             new(f.Active()),
+		Connected:          new(f.Subscribed()),
+		Recovered:          new(f.Recovered()),
 		RegisteredTime:     TimeInfo(f.Registered),
 		ReregisteredTime:   TimeInfo(f.Reregistered),
 		UnregisteredTime:   TimeInfo(ended),

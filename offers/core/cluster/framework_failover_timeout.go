@@ -4,8 +4,6 @@ import (
 	"math"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
@@ -32,7 +30,7 @@ func (c *Cluster) StartFailoverTimeout(f *Framework) {
 	}
 	op := &registry.FrameworkDisconnected{}
 	if f.BrokenSession != "" {
-		op.MissedSessionId = proto.String(f.BrokenSession)
+		op.MissedSessionId = new(f.BrokenSession)
 	}
 	c.removeAfter(f, timeout, op)
 }
@@ -40,14 +38,14 @@ func (c *Cluster) StartFailoverTimeout(f *Framework) {
 // ExtendDeadline gives a framework ResubscribeTimeout to resubscribe, if it was already disconnected when this leader
 // was elected.
 func (c *Cluster) ExtendDeadline(f *Framework) {
-	c.removeAfter(f, c.Config.ResubscribeTimeout, &registry.FrameworkDisconnected{Extended: proto.Bool(true)})
+	c.removeAfter(f, c.Config.ResubscribeTimeout, &registry.FrameworkDisconnected{Extended: new(true)})
 }
 
 // removeAfter schedules a framework's removal, and records the deadline in the replicated state by proposing op.
 func (c *Cluster) removeAfter(f *Framework, timeout time.Duration, op *registry.FrameworkDisconnected) {
 	at := c.Now.Add(timeout)
 	f.Deadline = c.Timers.Schedule(at, func() { c.RemoveFramework(f) })
-	op.FrameworkId, op.Deadline = f.Info.GetId(), proto.Int64(at.UnixNano())
+	op.FrameworkId, op.Deadline = f.Info.GetId(), new(at.UnixNano())
 	deadline := f.Deadline
 	c.ProposeWhile(func() bool { return c.Frameworks[f.ID] == f && f.Deadline == deadline },
 		&registry.Op{Op: &registry.Op_FrameworkDisconnected{FrameworkDisconnected: op}})

@@ -3,8 +3,6 @@ package cluster
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/extension/nodestate"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -26,7 +24,7 @@ func (c *Cluster) RemoveFramework(f *Framework) {
 
 func (c *Cluster) RemoveFrameworkOp(f *Framework) *registry.Op {
 	return &registry.Op{Op: &registry.Op_RemoveFramework{RemoveFramework: &registry.RemoveFramework{
-		FrameworkId: f.Info.GetId(), Time: proto.Int64(c.Now.UnixNano()),
+		FrameworkId: f.Info.GetId(), Time: new(c.Now.UnixNano()),
 	}}}
 }
 

@@ -3,8 +3,6 @@ package cluster
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/lib/timers"
 	"muster/offers/registry"
 )
@@ -29,7 +27,7 @@ func (c *Cluster) MarkUnresponsive(f *Framework) {
 	s := &f.Silence
 	if s.Lasts == 0 {
 		c.Allocator.SetSingleOffer(f.ID, true)
-		c.storeUnresponsive(f, proto.Bool(true))
+		c.storeUnresponsive(f, new(true))
 	}
 	if s.Over == nil {
 		s.Lasts = min(max(2*s.Lasts, initialPenaltyFactor*c.Config.OfferTimeout), maxPenalty)
@@ -85,6 +83,6 @@ func (c *Cluster) storeUnresponsive(f *Framework, silent *bool) {
 		return
 	}
 	c.Propose(&registry.Op{Op: &registry.Op_FrameworkConnected{FrameworkConnected: &registry.FrameworkConnected{
-		FrameworkId: f.Info.GetId(), SessionId: proto.String(f.Session.ID), Silent: silent,
+		FrameworkId: f.Info.GetId(), SessionId: new(f.Session.ID), Silent: silent,
 	}}}, func(error) {})
 }

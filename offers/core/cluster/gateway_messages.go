@@ -12,14 +12,14 @@ import (
 )
 
 func (c *Cluster) SendToGateway(id Link, msg *protocol.MasterToGateway) {
-	msg.Term = proto.Uint64(c.Config.Term)
+	msg.Term = new(c.Config.Term)
 	c.Emit(ToGateway{Link: id, Message: msg})
 }
 
 func (c *Cluster) Reply(l Link, id uint64, code uint32, message string) {
-	r := &protocol.Reply{CallId: proto.Uint64(id), Code: proto.Uint32(code)}
+	r := &protocol.Reply{CallId: new(id), Code: new(code)}
 	if message != "" {
-		r.Message = proto.String(message)
+		r.Message = new(message)
 	}
 	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: r}})
 }
@@ -41,20 +41,20 @@ const (
 func (c *Cluster) ThrottleCall(l Link, id uint64, why string, wait time.Duration) {
 	seconds := uint32(math.Ceil(wait.Seconds()))
 	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
-		CallId: proto.Uint64(id), Code: proto.Uint32(statusTooMany), RetryAfter: proto.Uint32(seconds),
-		Message: proto.String(fmt.Sprintf("%s: try again in %d s", why, seconds)),
+		CallId: new(id), Code: proto.Uint32(statusTooMany), RetryAfter: new(seconds),
+		Message: new(fmt.Sprintf("%s: try again in %d s", why, seconds)),
 	}}})
 }
 
 func (c *Cluster) SendToSession(l Link, session string, e *scheduler.Event) {
 	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{
-		Event: &protocol.Event{SessionId: proto.String(session), Event: e},
+		Event: &protocol.Event{SessionId: new(session), Event: e},
 	}})
 }
 
 func (c *Cluster) CloseStream(l Link, session string) {
 	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{
-		Closed: &protocol.Closed{SessionId: proto.String(session)},
+		Closed: &protocol.Closed{SessionId: new(session)},
 	}})
 }
 
@@ -67,12 +67,12 @@ func (c *Cluster) RejectSubscription(l *Connection, session, reason string) {
 func ErrorEvent(message string) *scheduler.Event {
 	return &scheduler.Event{
 		Type:  scheduler.Event_ERROR.Enum(),
-		Error: &scheduler.Event_Error{Message: proto.String(message)},
+		Error: &scheduler.Event_Error{Message: new(message)},
 	}
 }
 
 func (c *Cluster) NotifyGateway(s *Session, call *scheduler.Call) {
 	c.SendToGateway(s.Link.ID, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Settled{
-		Settled: &protocol.Settled{SessionId: proto.String(s.ID), Call: call},
+		Settled: &protocol.Settled{SessionId: new(s.ID), Call: call},
 	}})
 }

@@ -3,8 +3,6 @@ package cluster
 import (
 	"math"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/protocol"
 )
 
@@ -44,5 +42,5 @@ func (l MarginOffsets) Without(own MarginOffsets) *protocol.Lessons {
 		return nil
 	}
 	l.add(own, -1)
-	return &protocol.Lessons{Nodes: proto.Uint32(uint32(l.nodes)), Cpus: proto.Float64(l.cpus), Mem: proto.Float64(l.mem)}
+	return &protocol.Lessons{Nodes: new(uint32(l.nodes)), Cpus: new(l.cpus), Mem: new(l.mem)}
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/lib/timers"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -52,7 +50,7 @@ func (o *Offer) Message() *mesos.Offer {
 		Domain:         a.Info.GetDomain(),
 		Resources:      o.Resources.Proto(),
 		Attributes:     a.Info.GetAttributes(),
-		AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String(o.Role)},
+		AllocationInfo: &mesos.Resource_AllocationInfo{Role: new(o.Role)},
 		Unavailability: a.Maintenance.Period(),
 	}
 	for _, e := range SortedValues(a.Executors[o.Framework.ID]) {
@@ -62,7 +60,7 @@ func (o *Offer) Message() *mesos.Offer {
 		msg.Group = new(o.Group)
 	}
 	if msg.Hostname == nil {
-		msg.Hostname = proto.String("")
+		msg.Hostname = new("")
 	}
 	return msg
 }
@@ -92,7 +90,7 @@ func agentURL(hostname, address string, tlsOnly bool) *mesos.URL {
 	}
 	return &mesos.URL{
 		Scheme:  &scheme,
-		Address: &mesos.Address{Hostname: proto.String(hostname), Ip: proto.String(host), Port: proto.Int32(int32(n))},
-		Path:    proto.String("/slave(1)"),
+		Address: &mesos.Address{Hostname: new(hostname), Ip: new(host), Port: new(int32(n))},
+		Path:    new("/slave(1)"),
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/operation"
@@ -104,7 +102,7 @@ func (p *operations) Fail(f *Framework, op *mesos.Offer_Operation, text string) 
 		return
 	}
 	p.sendStatus(f, &mesos.OperationStatus{
-		OperationId: op.GetId(), State: mesos.OperationState_OPERATION_ERROR.Enum(), Message: proto.String(Truncate(text)),
+		OperationId: op.GetId(), State: mesos.OperationState_OPERATION_ERROR.Enum(), Message: new(Truncate(text)),
 	})
 }
 
@@ -227,7 +225,7 @@ func (p *operations) RemoveAllOn(a *Agent, state mesos.OperationState, text stri
 		p.remove(a, o)
 		if f := p.Frameworks[o.Framework]; f != nil && o.ID() != "" {
 			p.sendStatus(f, &mesos.OperationStatus{
-				OperationId: o.Msg.GetInfo().GetId(), State: state.Enum(), Message: proto.String(text), AgentId: a.Info.GetId(),
+				OperationId: o.Msg.GetInfo().GetId(), State: state.Enum(), Message: new(text), AgentId: a.Info.GetId(),
 			})
 		}
 	}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/operation"
@@ -24,7 +22,7 @@ func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOper
 		state, text := p.unknownOperationState(f, op)
 		p.sendStatus(f, &mesos.OperationStatus{
 			OperationId: op.GetOperationId(), AgentId: op.GetAgentId(), ResourceProviderId: op.GetResourceProviderId(),
-			State: state.Enum(), Message: proto.String("Reconciliation: " + text),
+			State: state.Enum(), Message: new("Reconciliation: " + text),
 		})
 	}
 }

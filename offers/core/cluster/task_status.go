@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/lib/shorten"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -14,10 +12,10 @@ func (c *Cluster) NewTaskStatus(task, agent, executor string, s mesos.TaskState,
 	st := &mesos.TaskStatus{
 		TaskId:    TaskID(task),
 		State:     s.Enum(),
-		Message:   proto.String(Truncate(text)),
+		Message:   new(Truncate(text)),
 		Source:    mesos.TaskStatus_SOURCE_MASTER.Enum(),
 		Reason:    r.Enum(),
-		Timestamp: proto.Float64(UnixSeconds(c.Now)),
+		Timestamp: new(UnixSeconds(c.Now)),
 	}
 	if agent != "" {
 		st.AgentId = AgentID(agent)

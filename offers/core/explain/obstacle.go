@@ -3,8 +3,6 @@ package explain
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/protocol"
 )
 
@@ -42,7 +40,7 @@ type Conditions struct {
 func (s Conditions) Obstacles() []*protocol.Explanation_Finding {
 	var out []*protocol.Explanation_Finding
 	add := func(reason, detail string) {
-		out = append(out, &protocol.Explanation_Finding{Reason: proto.String(reason), Detail: proto.String(detail)})
+		out = append(out, &protocol.Explanation_Finding{Reason: new(reason), Detail: new(detail)})
 	}
 	if s.Connection != Active {
 		add("not_active", inactiveDetails[s.Connection])

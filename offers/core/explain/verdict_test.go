@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/allocator"
 	"muster/offers/protocol"
 )
@@ -29,7 +27,7 @@ func TestVerdictNamesObstacleToAllOffers(t *testing.T) {
 
 func TestVerdictDescribesLargestFinding(t *testing.T) {
 	finding := func(r allocator.Reason, agents uint32) *protocol.Explanation_Finding {
-		return &protocol.Explanation_Finding{Reason: proto.String(r.String()), Agents: proto.Uint32(agents)}
+		return &protocol.Explanation_Finding{Reason: new(r.String()), Agents: new(agents)}
 	}
 	got := Summarize(&protocol.Explanation_Role{Findings: []*protocol.Explanation_Finding{finding(allocator.Filtered, 3), finding(allocator.FullyAllocated, 1)}})
 	if want := "Of 4 agents 3 are filtered, because it declined them."; got != want {

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -14,7 +12,7 @@ import (
 func event(t scheduler.Event_Type) Item { return Item{Event: &scheduler.Event{Type: t.Enum()}} }
 
 func reconcileItem(task string) Item {
-	return Item{Requested: &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: proto.String(task)}}}
+	return Item{Requested: &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: new(task)}}}
 }
 
 func TestPutSendsQueuesOrRejects(t *testing.T) {

@@ -83,12 +83,12 @@ func TestSecretsAreNotRecorded(t *testing.T) {
 	text := proto.String(hidden)
 	secret := &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte(hidden)}}
 	task := &mesos.TaskInfo{
-		Name: proto.String("shown"), TaskId: &mesos.TaskID{Value: proto.String("t")}, Data: []byte(hidden),
+		Name: new("shown"), TaskId: &mesos.TaskID{Value: new("t")}, Data: []byte(hidden),
 		Command: &mesos.CommandInfo{
 			Value: text, Arguments: []string{hidden, ""}, Uris: []*mesos.CommandInfo_URI{{Value: text}},
-			Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("N"), Value: text}, {Name: proto.String("S"), Secret: secret}}},
+			Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("N"), Value: text}, {Name: new("S"), Secret: secret}}},
 		},
-		Container: &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{Parameters: []*mesos.Parameter{{Key: proto.String("env"), Value: text}}}},
+		Container: &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{Parameters: []*mesos.Parameter{{Key: new("env"), Value: text}}}},
 	}
 	r := NewRedactor([]byte("salt"))
 	for _, m := range []proto.Message{

@@ -106,7 +106,7 @@ func (v *Client) Authenticate(f *identity.InitResult) {
 	}
 	s := v.Open(host.HelloProtocol)
 	var answer host.Hello
-	v.exchange(s, host.Hello{Introduction: identity.Introduction{Cluster: f.ClusterID, Certificate: v.Certificate}}, &answer)
+	v.exchange(s, host.Hello{Cluster: f.ClusterID, Certificate: v.Certificate}, &answer)
 	if answer.Refusal != nil {
 		v.t.Fatalf("refused: %+v", answer.Refusal)
 	}

@@ -10,7 +10,7 @@ func TestAvoidedEndpointIsProbedOnlyAfterThePeerHasUsedIt(t *testing.T) {
 	private := netip.MustParseAddrPort("192.168.1.2:5055")
 	public := netip.MustParseAddrPort("203.0.113.2:5055")
 	p := &peer{tunnel: &Tunnel{cfg: Config{Avoid: netip.Addr.IsPrivate}}}
-	shop := &member{Node: Node{Endpoints: []netip.AddrPort{private, public}}}
+	shop := &member{Endpoints: []netip.AddrPort{private, public}}
 	p.tunnel.members.Store(&members{byKey: map[Key]*member{p.key: shop}})
 
 	if got := p.candidates(); !slices.Equal(got, []netip.AddrPort{public}) {

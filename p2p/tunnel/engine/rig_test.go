@@ -150,7 +150,7 @@ func (r *rig) addNode(h *hosts.Host, ips ...string) *testNode {
 	must(r.t, os.Mkdir(n.dir, 0o700))
 	must(r.t, h.Do(func() error {
 		link := &netlink.Tuntap{
-			LinkAttrs: netlink.LinkAttrs{Name: "muster0"}, Mode: netlink.TUNTAP_MODE_TUN,
+			Name: "muster0", Mode: netlink.TUNTAP_MODE_TUN,
 			Flags: netlink.TUNTAP_NO_PI | netlink.TUNTAP_VNET_HDR,
 		}
 		if err := netlink.LinkAdd(link); err != nil {

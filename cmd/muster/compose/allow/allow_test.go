@@ -8,7 +8,7 @@ import (
 )
 
 func nodeWith(name, source, key, value string) *Node {
-	return &Node{Report: profile.Report{Node: name, Settings: []profile.Setting{{Key: key, Value: value, Source: source}}}}
+	return &Node{Node: name, Settings: []profile.Setting{{Key: key, Value: value, Source: source}}}
 }
 
 func TestSettingsAreExtended(t *testing.T) {

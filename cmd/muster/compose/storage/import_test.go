@@ -4,7 +4,7 @@ import "testing"
 
 func TestImportIsPendingUntilItsNodeListsTheVolume(t *testing.T) {
 	for node, pending := range map[string]bool{"n1": false, "worker": true} {
-		v := &Volume{Location: Location{Path: "compose/db"}, Scope: Shared, Node: "n1", Import: &Import{Pending: true}}
+		v := &Volume{Path: "compose/db", Scope: Shared, Node: "n1", Import: &Import{Pending: true}}
 		disk := Disk{Node: node, Paths: []string{v.Path}, Confined: true}
 		if Reconcile(Record{Volumes: []*Volume{v}}, Cluster{Disks: []Disk{disk}}); v.AwaitsImport() != pending {
 			t.Errorf("listed by %s: got pending %v", node, v.AwaitsImport())
@@ -14,7 +14,7 @@ func TestImportIsPendingUntilItsNodeListsTheVolume(t *testing.T) {
 
 func TestImportIsLostOnlyIfItsNodeConfirmsThat(t *testing.T) {
 	for node, lost := range map[string]bool{"n1": true, "other": false} {
-		v := &Volume{Location: Location{Path: "compose/db"}, Scope: Shared, Node: "n1", Import: &Import{}}
+		v := &Volume{Path: "compose/db", Scope: Shared, Node: "n1", Import: &Import{}}
 		s := Reconcile(Record{Volumes: []*Volume{v}}, Cluster{Disks: []Disk{{Node: node}}})
 		if s.HasLostImport(v) != lost {
 			t.Errorf("%s lists no volumes: got lost %v", node, !lost)

@@ -42,7 +42,7 @@ func TestServiceWithUnlistedDiskIsKept(t *testing.T) {
 }
 
 func TestDeletingAllForgetsOnlyMissingExternalVolumes(t *testing.T) {
-	external := func(node string) *Volume { return &Volume{Location: Location{Path: node}, Node: node, External: true} }
+	external := func(node string) *Volume { return &Volume{Path: node, Node: node, External: true} }
 	s := Reconcile(Record{Volumes: []*Volume{external("removed"), external("offline")}},
 		Cluster{Disks: []Disk{{Node: "offline", Err: errors.New("offline")}}})
 	if s.SelectForDeletion(Deletion{All: true}); len(s.Volumes) != 1 || s.Volumes[0].Node != "offline" {
@@ -52,7 +52,7 @@ func TestDeletingAllForgetsOnlyMissingExternalVolumes(t *testing.T) {
 
 func TestNewVolumeGetsUnusedLocation(t *testing.T) {
 	at := Location{"/shop/db", "data"}
-	s := State{Record: Record{Vacated: []Location{at}}}
+	s := State{Vacated: []Location{at}}
 	for _, want := range []string{"data~2", "data~3"} {
 		if got := s.Create(Source{Named, want}, Instance, at).Path; got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -61,7 +61,7 @@ func TestNewVolumeGetsUnusedLocation(t *testing.T) {
 }
 
 func TestSharedVolumeFollowsItsOnlyCopy(t *testing.T) {
-	v := &Volume{Location: Location{Path: "compose/data"}, Scope: Shared, Node: "n1"}
+	v := &Volume{Path: "compose/data", Scope: Shared, Node: "n1"}
 	Reconcile(Record{Volumes: []*Volume{v}}, Cluster{Disks: []Disk{{Node: "n1"}, {Node: "n2", Paths: []string{v.Path}}}})
 	if v.Node != "n2" {
 		t.Errorf("the volume would start empty on %s", v.Node)

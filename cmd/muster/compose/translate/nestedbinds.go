@@ -16,7 +16,7 @@ func (s *service) findBind(m mount) (found *storage.Volume, subpath string) {
 	mounted, mountedPath := s.Storage.VolumeMountedAt(s.ID, m.target)
 	for dir, below := range enclosingDirs(m.source.Name) {
 		v := s.Storage.Claim(storage.Query{
-			Source: storage.Source{Kind: storage.Bind, Name: dir}, Dir: BindPrefix + slug(dir), Mounted: mounted,
+			Kind: storage.Bind, Name: dir, Dir: BindPrefix + slug(dir), Mounted: mounted,
 		})
 		if v != nil && (found == nil || v == mounted && below == mountedPath) {
 			found, subpath = v, below

@@ -89,7 +89,7 @@ func (s *service) addNamedVolume(m mount, name string) {
 func NamedQuery(project string, config types.VolumeConfig) storage.Query {
 	dir, prefixed := strings.CutPrefix(config.Name, project+"_")
 	return storage.Query{
-		Source: storage.Source{Kind: storage.Named, Name: config.Name}, Dir: dir,
+		Kind: storage.Named, Name: config.Name, Dir: dir,
 		Foreign: !prefixed || bool(config.External),
 	}
 }
@@ -155,7 +155,7 @@ func (t *translator) planVolumes() {
 			if useless {
 				s.addEmptyBind(m)
 				t.out.NewVolumes = append(t.out.NewVolumes, &storage.Volume{
-					Location: storage.Location{Path: m.volume.dir}, Sources: []storage.Source{m.source},
+					Path: m.volume.dir, Sources: []storage.Source{m.source},
 					LocalPath: filepath.Join(t.Project.WorkingDir, m.source.Name),
 				})
 			} else if m.volume != nil {

@@ -117,8 +117,8 @@ func (r *request) newJobView(v jobs.View, embeds []string) jobView {
 // newFinishedViews returns views of the finished runs that have the given result, newest first.
 func (r *request) newFinishedViews(all []*jobs.Run, result string) []finishedView {
 	out := []finishedView{}
-	for i := len(all) - 1; i >= 0; i-- {
-		if run := all[i]; run.Result == result {
+	for _, run := range slices.Backward(all) {
+		if run.Result == result {
 			v := finishedView{
 				ID: run.ID, Created: stamp(run.Created), Finished: stamp(run.Completed), Tasks: []string{},
 				Message: run.Message, ExitCode: definition.ExitCode(run.Message), After: run.After,

@@ -48,7 +48,7 @@ func (s *Service) InputsOf(t *state.Task) isolate.Inputs {
 			return fmt.Errorf("failed to list the results of the dependencies: %w", err)
 		}
 		for _, peer := range slices.Sorted(maps.Keys(l.ByPeer)) {
-			d := &download{request: request{Task: task}, owner: owner, peer: peer, inputs: l.ByPeer[peer], unpack: unpack}
+			d := &download{Task: task, owner: owner, peer: peer, inputs: l.ByPeer[peer], unpack: unpack}
 			if err := retry(ctx, func() (bool, error) { return s.resume(ctx, d) }); err != nil {
 				in := d.inputs[d.Skip]
 				return fmt.Errorf("failed to get the results of item %d of %s from %s: %w", in.Item, in.Job, in.Host, err)

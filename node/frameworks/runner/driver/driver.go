@@ -65,9 +65,9 @@ func (d *Driver) SetLabels(labels *mesos.Labels) { d.labels = labels }
 // invalid role in a stored definition cannot make the subscription fail. Tick adds other roles when they are needed.
 func (d *Driver) Framework() *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{
-		User: proto.String("root"), Name: proto.String(d.name), Roles: []string{defaultRole},
-		Principal: proto.String(acl.BuiltInPrincipal), Checkpoint: proto.Bool(true),
-		FailoverTimeout: proto.Float64(failoverTimeout.Seconds()), Labels: d.labels,
+		User: new("root"), Name: new(d.name), Roles: []string{defaultRole},
+		Principal: proto.String(acl.BuiltInPrincipal), Checkpoint: new(true),
+		FailoverTimeout: new(failoverTimeout.Seconds()), Labels: d.labels,
 	}
 	for _, c := range []mesos.FrameworkInfo_Capability_Type{
 		mesos.FrameworkInfo_Capability_MULTI_ROLE,

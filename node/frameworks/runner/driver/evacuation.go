@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -89,7 +87,7 @@ func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
 		Type: scheduler.Call_ACCEPT_INVERSE_OFFERS.Enum(),
 		AcceptInverseOffers: &scheduler.Call_AcceptInverseOffers{
 			InverseOfferIds: []*mesos.OfferID{o.GetId()},
-			Filters:         &mesos.Filters{RefuseSeconds: proto.Float64(repeatAfter.Seconds())},
+			Filters:         &mesos.Filters{RefuseSeconds: new(repeatAfter.Seconds())},
 		},
 	})
 }

@@ -20,7 +20,7 @@ func TestRunningTasksKeepTheirNameServer(t *testing.T) {
 	}
 	const standard, lan, other, client = "127.0.0.153", "198.18.0.1", "127.0.0.2", "198.18.0.9"
 	for _, address := range []string{lan, client} {
-		loopback := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}
+		loopback := &netlink.Device{Index: 1}
 		if err := netlink.AddrAdd(loopback, &netlink.Addr{IPNet: netlink.NewIPNet(net.ParseIP(address))}); err != nil {
 			t.Fatal(err)
 		}

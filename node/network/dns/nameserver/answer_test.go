@@ -94,7 +94,7 @@ var (
 func exampleHandler(dir string, m *netmap.Map, records Records) *handler {
 	h := newHandler(dir, discard)
 	h.sources = sources{
-		settings: settings{Primary: ip("192.168.1.10")}, currentMap: func() *netmap.Map { return m },
+		Primary: ip("192.168.1.10"), currentMap: func() *netmap.Map { return m },
 		mesos: &mesosZone{live: records, saved: newSavedRecords(dir, records.Snapshot, discard)},
 	}
 	h.forwarder.servers = func() []netip.Addr { return []netip.Addr{ip("192.168.1.1")} }

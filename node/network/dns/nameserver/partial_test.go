@@ -100,7 +100,7 @@ func TestPartialMapDeniesFullNamesInSearchDomainsWithoutAFetch(t *testing.T) {
 	m.Nodes["n100"].Hostname = "n100.ec2.internal"
 	h := partialHandler(t, m)
 	h.sources.fetch = func(context.Context, ...netmap.Key) error { return errors.New("offline") }
-	for _, name := range strings.Fields(`api.example.com.muster printer.lan.muster db.shop.muster.muster example.de.muster
+	for name := range strings.FieldsSeq(`api.example.com.muster printer.lan.muster db.shop.muster.muster example.de.muster
 		0.pool.example.net.muster api.example.com.till.muster api.pay.example.com.ec2.internal`) {
 		expectAnswers(t, h, localTask, map[string]string{"A " + name: "NXDOMAIN"})
 	}

@@ -43,8 +43,8 @@ func TestWorkerCannotPoseAsAController(t *testing.T) {
 		"driver_options": {"parameter": [{"key": "type", "value": "node"}]}}}`)
 	own := protocol.Plugin{Name: "nfs", Type: protocol.Node}
 	got, err := from.verifyPlugins([]protocol.PluginStatus{
-		{Plugin: protocol.Plugin{Name: "nfs", Type: protocol.Both}}, {Plugin: own},
-		{Plugin: protocol.Plugin{Name: "ebs", Type: protocol.Node}},
+		{Name: "nfs", Type: protocol.Both}, {Plugin: own},
+		{Name: "ebs", Type: protocol.Node},
 	})
 	if err != nil || len(got) != 1 || got[0].Plugin != own {
 		t.Errorf("got %+v, %v, want only the placed plugin", got, err)
