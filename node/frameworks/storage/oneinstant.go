@@ -104,6 +104,9 @@ func (mv *mover) createAutomatic(now time.Time, vol *Volume, index int, r MoveRe
 	if set == nil {
 		return m
 	}
+	if _, known := mv.backups.latestOfLineage(vol, vol.liveAt(index)); r.Kind == Restore && !known {
+		return m // it probably has no backup, and its failure must not keep the others from their data
+	}
 
 	for _, v := range set {
 		if other := v.vol.activeMove(v.index); other != nil && other.Kind != Relocation && !other.HasReached(Stopping) {
