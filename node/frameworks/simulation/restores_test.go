@@ -267,6 +267,7 @@ func (w *world) attachCopy(now time.Time, v storage.VolumeSet, r restore.AttachR
 	if err := w.startFromCopy(now, plan.Move); err != nil {
 		return err
 	}
+	w.trustWorkers()
 	w.recordConsent(r.SingleVolume, plan.Warnings)
 	return nil
 }
