@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/agent/limitation"
+	"muster/node/agent/volume"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 )
@@ -63,5 +64,19 @@ func TestVolumeOverItsQuotaEvictsOnlyItsPods(t *testing.T) {
 		r.agent.loop.Post(func() { limitedContainers{r.agent}.Terminate(x) })
 		p.wantReceived("KILL full")
 		r.wantStates("node", runs)
+	})
+}
+
+func TestUsersOfAClaimAreOnlyItsPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		runExecutorAs(r, acl.BuiltInPrincipal, "data", "other")
+		for name, want := range map[string]int{"data": 1, "unused": 0} {
+			users, err := r.agent.LocationUsers(t.Context(), volume.Location{Role: "kubernetes", ID: name})
+			if err != nil || len(users) != want {
+				t.Errorf("%s has the users %+v (%v), want %d", name, users, err, want)
+			}
+		}
 	})
 }

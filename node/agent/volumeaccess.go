@@ -60,8 +60,8 @@ func (a *Agent) VolumeUsers(ctx context.Context, term uint64, volumes []volume.V
 
 func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
 	for _, v := range volumes { // a container is listed once for each of its group volumes
-		if v.Installed.Group != "" {
-			users = append(users, a.groupVolumeUsers(v.Installed)...)
+		if v.Installed != (volume.Location{}) {
+			users = append(users, a.locationUsers(v.Installed)...)
 		}
 	}
 	includes := func(resources []*mesos.Resource) bool {
@@ -81,6 +81,10 @@ func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
 		has := includes(e.Info().GetResources())
 		for _, t := range e.Tasks { // the processes of a custom executor can outlive its tasks
 			has = has || includes(t.Info().GetResources())
+		}
+		if isKubernetesNode(e) {
+			users = append(users, claimUsers(e, volumes, has)...)
+			continue
 		}
 		// A pod's own container runs no command. It stays until the exits of its tasks have been checkpointed.
 		idlePod := a.skipsCheckpoints() && e.AgentManaged() && !e.HasActiveTasks()

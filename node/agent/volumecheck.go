@@ -30,6 +30,7 @@ func (a *Agent) openVolumes(own resource.Set, saved *checkpoint.State) (*volume.
 	}
 	cfg := volume.Config{WorkDir: a.cfg.Dir, GroupDir: a.cfg.GroupVolumes, Node: a.cfg.Name, Resources: own, Log: a.log}
 	cfg.OnCreate, cfg.Suspended = a.freeTrashForVolume, a.cfg.Suspended
+	cfg.ApplyQuota = a.ApplyVolumeQuota
 	for _, r := range resources {
 		if r.GetDisk().GetPersistence() != nil {
 			cfg.Volumes = append(cfg.Volumes, volume.FromResource(a.cfg.Dir, r))
@@ -119,6 +120,9 @@ func mountsWritable(c *mesos.ContainerInfo, mount string) bool {
 }
 
 func (a *Agent) usePersistentVolumes(task *mesos.TaskInfo, volumes []volume.Volume, customExecutor bool) error {
+	if slices.ContainsFunc(volumes, volume.Volume.IsClaim) { // its directory can be exchanged
+		a.awaitVolumeChange()
+	}
 	expected, err := generation.OfTask(task)
 	if err == nil {
 		err = a.volumes.AdvanceForTask(volumes, expected)

@@ -27,13 +27,14 @@ func (a *Agent) LocateVolume(at volume.Location) (volume.Volume, error) { return
 
 // LocationUsers returns the containers that can access data at a location, or will when they start, sorted by ID.
 func (a *Agent) LocationUsers(ctx context.Context, at volume.Location) ([]volume.User, error) {
-	return loop.Query(ctx, a.loop, func(answer func([]volume.User, error)) {
-		if at.Group == "" {
-			answer(a.volumeUsers([]volume.Volume{{Key: at.Role + "\x00" + at.ID}}), nil)
-		} else {
-			answer(a.groupVolumeUsers(at), nil)
-		}
-	})
+	return loop.Query(ctx, a.loop, func(answer func([]volume.User, error)) { answer(a.locationUsers(at), nil) })
+}
+
+func (a *Agent) locationUsers(at volume.Location) []volume.User {
+	if at.Group == "" {
+		return a.volumeUsers([]volume.Volume{{Key: at.Role + "\x00" + at.ID}})
+	}
+	return a.groupVolumeUsers(at)
 }
 
 func (a *Agent) groupVolumeUsers(at volume.Location) (users []volume.User) {

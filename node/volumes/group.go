@@ -11,6 +11,7 @@ import (
 	"muster/isolate/lib/beneath"
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
+	"muster/offers/extension/claimvolume"
 )
 
 // GroupAgent is the agent that owns the group volumes.
@@ -32,6 +33,9 @@ func (c *call) groupLocation() volume.Location {
 func (s *Server) serveGroup(ctx context.Context, c *call) (result wire.Result, err error) {
 	if name, inside := volume.SplitGroupPath(c.Group.Name); inside != "" || name == "compose" {
 		return result, permanent(fmt.Errorf("%.100q is not a whole group volume: see `muster volume list`", c.Group.Name))
+	}
+	if claimvolume.Is(c.Group.Group, c.Group.Name) {
+		return result, permanent(fmt.Errorf("%s is the volume of a Kubernetes claim: name it without --group", c.Group.Name))
 	}
 	v, err := s.locateExpected(c)
 	if err != nil {

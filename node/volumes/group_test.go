@@ -122,6 +122,14 @@ func TestGroupVolumeIsRestoredAsItWasAtTheFreeze(t *testing.T) {
 	n.run(wire.Restore, original, "has changed")
 }
 
+func TestUserThatOnlyMountsAVolumeIsNotFrozen(t *testing.T) {
+	n := newGroupNode(t)
+	n.users = []volume.User{{Container: "kubelet", PID: 1}}
+	n.onFreeze = func(bool) error { return errors.New("frozen") }
+	n.run(wire.Backup, n.current(), "")
+	n.run(wire.Restore, n.current(), "in use")
+}
+
 func TestFailedRestoreLeavesTheGroupVolumeUnchanged(t *testing.T) {
 	n := newGroupNode(t)
 	backup := n.run(wire.Backup, n.current(), "")

@@ -53,6 +53,8 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 		err = &wire.Error{Message: err.Error(), Replaced: true}
 	case errors.Is(err, generation.ErrOutdated):
 		err = outdated(err)
+	case errors.Is(err, volume.ErrUnreserved):
+		err = &wire.Error{Message: err.Error(), Unreserved: true}
 	case errors.Is(err, volume.ErrInUse):
 		err = &wire.Error{Message: err.Error(), InUse: true}
 	case errors.Is(err, volume.ErrUnknown),
@@ -72,8 +74,12 @@ func (s *Server) listCopies(ctx context.Context) ([]wire.ShelvedCopy, error) {
 	if err != nil {
 		return nil, err
 	}
+	claims, err := s.listInstalledClaims(ctx)
+	if err != nil {
+		return nil, err
+	}
 	shelved, err := s.listShelved("")
-	listed = slices.Concat(listed, shelved, unnamed)
+	listed = slices.Concat(listed, claims, shelved, unnamed)
 	return listed[:min(len(listed), maxListedCopies)], err
 }
 
@@ -109,6 +115,20 @@ func (s *Server) listInstalled(ctx context.Context) (listed, unnamed []wire.Shel
 		})
 	}
 	return listed, unnamed, nil
+}
+
+func (s *Server) listInstalledClaims(ctx context.Context) (listed []wire.ShelvedCopy, _ error) {
+	for _, v := range s.cfg.Groups.GroupCopies().InstalledClaims() {
+		users, err := s.cfg.Groups.LocationUsers(ctx, v.Location())
+		if err != nil {
+			return nil, err
+		}
+		listed = append(listed, wire.ShelvedCopy{
+			ID: v.History.ID, Generation: v.History.Generation, Lineage: v.History.Lineage, Installed: true,
+			InUse: len(users) > 0,
+		})
+	}
+	return listed, nil
 }
 
 // isEmptyVolume reports whether a volume is known to have no files.
@@ -155,7 +175,7 @@ func openVolume(v volume.Volume) (*os.File, error) {
 // since it was found idle. That task either fails this call, or finds the new generation.
 func (s *Server) advanceUnused(ctx context.Context, v volume.Volume, to uint64) error {
 	advance := func() error { return s.cfg.Agent.AdvanceVolume(v, to) }
-	if v.Installed.Group == "" {
+	if v.Installed == (volume.Location{}) {
 		return advance()
 	}
 	return s.cfg.Groups.WhileUnused(ctx, advance, v.Installed)

@@ -40,7 +40,7 @@ type snapshot struct {
 // snapshotRecord lists what Recover must undo if the daemon dies during a backup.
 type snapshotRecord struct {
 	Directories []string `json:"directories"`
-	Frozen      []string `json:"frozen,omitempty"` // container IDs
+	Frozen      []string `json:"frozen,omitempty"` // see volume.User.Outermost
 }
 
 // maxFreeze limits how long an instance is frozen. A backup that needs longer fails.
@@ -235,7 +235,7 @@ func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read f
 		return errRestarting
 	}
 	for _, u := range users {
-		if !slices.Contains(p.record.Frozen, u.Outermost) {
+		if u.Outermost != "" && !slices.Contains(p.record.Frozen, u.Outermost) {
 			p.record.Frozen = append(p.record.Frozen, u.Outermost)
 		}
 	}

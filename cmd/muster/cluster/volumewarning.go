@@ -36,7 +36,7 @@ func volumeWarning(v marathon.VolumeSet, permanent bool) string {
 		return ""
 	}
 	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)
-	if v.GroupVolume != "" && len(v.Users) == 0 { // jobs may still mount it
+	if v.GroupVolume != "" && len(v.Users) == 0 && !storage.IsClaimVolume(v.ServiceID) { // jobs may still mount it
 		return fmt.Sprintf("the volume %s, which no service uses, stays on %s", v.GroupVolume, v.Host)
 	} else if v.GroupVolume != "" && permanent {
 		return fmt.Sprintf("the volume %s is on %s: its data stays behind, and its users wait for a recovery or a restore",

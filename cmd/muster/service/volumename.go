@@ -109,6 +109,10 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 		}
 	}
 	found, _ := volumeclient.Named(c, nodes, name) // empty after a failure
+	if len(found) > 0 && found[0].Kind == apitypes.ClaimVolume {
+		return "", fmt.Errorf("the leader does not track %s: it needs a bound claim, and `muster upgrade finish` after an "+
+			"upgrade", found[0].ID)
+	}
 	if len(found) > 0 && found[0].Kind == apitypes.GroupVolume && c.Flags().Lookup("group") != nil {
 		if id := storage.GroupVolumeID(found[0].Owner, found[0].ID); standsForSeveralVolumes(c, nodes, id) {
 			return id, nil

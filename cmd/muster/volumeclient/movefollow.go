@@ -118,6 +118,9 @@ func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer
 			waiting = true
 		}
 		text := fmt.Sprintf("starting the services that use %s on %s", storage.GroupVolumePath(m.Service), m.Host)
+		if storage.IsClaimVolume(m.Service) {
+			text = fmt.Sprintf("installing %s on %s", storage.GroupVolumePath(m.Service), m.Host)
+		}
 		printer.print(text, text)
 		return !waiting, nil
 	})

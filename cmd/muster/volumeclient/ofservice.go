@@ -14,6 +14,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/storage"
+	"muster/offers/extension/claimvolume"
 )
 
 // OfService returns the persistent volumes of a service on the nodes that respond.
@@ -36,7 +37,7 @@ func (all inventory) ofGroupVolume(id string, sets []marathon.VolumeSet) (found 
 	for _, v := range all.Volumes {
 		if v = v.asCopy(); v.isInstanceVolume() && v.Owner == id {
 			found = append(found, v)
-		} else if v.Kind == apitypes.GroupVolume && !v.trashed() && v.name() == storage.GroupVolumePath(id) {
+		} else if !v.trashed() && v.isLiveCopyOf(id) {
 			for _, set := range sets {
 				if set.Index != nil && set.Host == v.host && set.State != storage.Lost {
 					v.Instance = set.InstanceID
@@ -46,6 +47,14 @@ func (all inventory) ofGroupVolume(id string, sets []marathon.VolumeSet) (found 
 		}
 	}
 	return found
+}
+
+// isLiveCopyOf reports whether a node's volume is where tasks mount the tracked volume with an ID.
+func (v Stored) isLiveCopyOf(id string) bool {
+	if v.Kind == apitypes.ClaimVolume {
+		return storage.GroupVolumeID(claimvolume.Group, v.ID) == id
+	}
+	return v.Kind == apitypes.GroupVolume && v.name() == storage.GroupVolumePath(id)
 }
 
 // discardedCopy matches the path under which the trash has a copy of a group volume.

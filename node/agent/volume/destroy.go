@@ -15,6 +15,7 @@ import (
 	"muster/isolate/diskquota"
 	"muster/isolate/lib/durable"
 	"muster/node/agent/trash"
+	"muster/offers/extension/claimvolume"
 )
 
 // binPrefix begins the name of a bin in a directory whose other entries are named by users. The rest of the name is
@@ -26,7 +27,7 @@ func (s *Store) binIn(dir string) string { return filepath.Join(dir, binPrefix+s
 // TrashDirs returns the directories that may hold the node's trash.
 func (s *Store) TrashDirs() (bins []string) {
 	s.mu.Lock()
-	disks := append(slices.Collect(maps.Keys(s.disks)), filepath.Join(s.cfg.WorkDir, "volumes"))
+	disks := append(slices.Collect(maps.Keys(s.disks)), s.defaultDisk())
 	s.mu.Unlock()
 	slices.Sort(disks)
 	for _, disk := range slices.Compact(disks) {
@@ -62,6 +63,9 @@ func (s *Store) isMountDisk(dir string) bool {
 // Destroy moves a volume's data to the trash. It refuses to do so if the directory at the volume's path is no longer
 // the recorded directory. The call is idempotent.
 func (s *Store) Destroy(v Volume) error {
+	if claimvolume.IsRelease(v.Resource) {
+		return s.release(v)
+	}
 	if err := s.CheckDestroy(v); err != nil { // a volume that stays needs its journal
 		return err
 	}
@@ -84,7 +88,7 @@ func (s *Store) Destroy(v Volume) error {
 	}
 	switch {
 	case err != nil:
-	case !empty || v.History.Generation > 0:
+	case !empty || (v.History.Generation > 0 && !s.isVacant(v)):
 		_, err = s.discard(v, dir, v.Location())
 	case dir != v.Disk:
 		err = errors.Join(os.Remove(dir), durable.SyncDir(filepath.Dir(dir)))

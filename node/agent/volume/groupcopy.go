@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -20,7 +21,8 @@ import (
 
 // The leader names a copy of a group volume like a persistent volume without a role, and with the ID KEY#UUID, where
 // KEY is a groupKey. The copy's history has that ID. An installed copy is the directory that tasks mount. All others
-// are in groupCopiesDir, where no task can see them. A rename moves a copy between the two places.
+// are in groupCopiesDir, where no task can see them. A rename moves a copy between the two places. claimcopy.go has
+// the differences for the volume of a Kubernetes claim.
 
 const groupCopiesDir = "copies"
 
@@ -52,8 +54,18 @@ func parseGroupCopy(id string) (groupCopy, error) {
 	return c, nil
 }
 
+// diskOf returns the directory that has a copy's shelf and trash. It is on the file system of the installed copy.
+func (s *Store) diskOf(c groupCopy) string {
+	if c.isClaim() {
+		return s.defaultDisk()
+	}
+	return s.cfg.GroupDir
+}
+
+func (s *Store) defaultDisk() string { return filepath.Join(s.cfg.WorkDir, "volumes") }
+
 func (s *Store) shelfOf(c groupCopy) string {
-	return filepath.Join(s.cfg.GroupDir, groupCopiesDir, c.uuid)
+	return filepath.Join(s.diskOf(c), groupCopiesDir, c.uuid)
 }
 
 // CopyPrefix returns the part that precedes the UUID in the IDs of a group volume's copies.
@@ -72,12 +84,15 @@ func (s *Store) lookupGroupCopy(id string) (Volume, error) {
 	if err != nil {
 		return Volume{}, err
 	}
-	v := Volume{Key: "\x00" + id, Dir: s.shelfOf(c), Disk: s.cfg.GroupDir, Size: MaxGroupSize, Shared: true}
+	v := Volume{Key: "\x00" + id, Dir: s.shelfOf(c), Disk: s.diskOf(c), Size: MaxGroupSize, Shared: true}
 	v.History, err = lineage.Read(v.Dir)
 	if err == nil && v.History.ID == id {
 		return v, nil
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, lineage.ErrNoRecord) {
 		return Volume{}, err
+	}
+	if c.isClaim() {
+		return s.lookupInstalledClaim(c, v)
 	}
 	installed, err := s.lookupGroupVolume(c.at)
 	if err != nil && !errors.Is(err, ErrUnknown) {
@@ -100,6 +115,9 @@ func (s *Store) updateGroupHistory(id string, change func(*lineage.Record) error
 	v, err := s.lookupGroupCopy(id)
 	if err != nil {
 		return err
+	}
+	if e := s.containing(v.Dir); e != nil && e.IsClaim() {
+		return s.updateHistory(e.Volume, change)
 	}
 	h := v.History
 	if err := change(&h); err != nil {
@@ -138,7 +156,7 @@ func (s *Store) CreateGroupCopy(id string) error {
 	if _, err := s.lookupGroupCopy(id); !errors.Is(err, ErrUnknown) {
 		return err
 	}
-	if err := s.makeShelf(); err != nil {
+	if err := s.makeShelf(c); err != nil {
 		return err
 	}
 	dir := s.shelfOf(c)
@@ -149,21 +167,29 @@ func (s *Store) CreateGroupCopy(id string) error {
 }
 
 // ShelvedGroupCopies returns the copies that are not installed. It skips directories without a valid history.
-func (s *Store) ShelvedGroupCopies() (all []Volume, _ error) {
-	names, err := Subdirectories(s.cfg.GroupDir, groupCopiesDir)
-	for _, name := range names {
-		dir := filepath.Join(s.cfg.GroupDir, groupCopiesDir, name)
-		h, unreadable := lineage.Read(dir)
-		if c, malformed := parseGroupCopy(h.ID); unreadable == nil && malformed == nil && c.uuid == name {
-			all = append(all, Volume{Dir: dir, History: h})
+func (s *Store) ShelvedGroupCopies() (all []Volume, err error) {
+	for _, disk := range slices.Compact([]string{s.cfg.GroupDir, s.defaultDisk()}) {
+		names, failure := Subdirectories(disk, groupCopiesDir)
+		err = errors.Join(err, failure)
+		for _, name := range names {
+			dir := filepath.Join(disk, groupCopiesDir, name)
+			h, unreadable := lineage.Read(dir)
+			if c, malformed := parseGroupCopy(h.ID); unreadable == nil && malformed == nil && s.shelfOf(c) == dir {
+				all = append(all, Volume{Dir: dir, History: h})
+			}
 		}
 	}
 	return all, err
 }
 
-func (s *Store) makeShelf() error {
-	return errors.Join(os.MkdirAll(filepath.Join(s.cfg.GroupDir, groupCopiesDir), 0o700),
-		durable.SyncDir(s.cfg.GroupDir))
+func (s *Store) makeShelf(c groupCopy) error {
+	disk := s.diskOf(c)
+	if c.isClaim() { // the directories of persistent volumes are not private to the daemon
+		if err := os.MkdirAll(disk, 0o755); err != nil {
+			return err
+		}
+	}
+	return errors.Join(os.MkdirAll(filepath.Join(disk, groupCopiesDir), 0o700), durable.SyncDir(disk))
 }
 
 // AdoptGroupVolume makes the directory that tasks mount the installed copy with an ID, without disturbing them. It
@@ -177,6 +203,9 @@ func (s *Store) AdoptGroupVolume(id string, used bool) (lineage.Record, error) {
 	}
 	if _, err := os.Lstat(s.shelfOf(c)); err == nil { // the request was delayed
 		return lineage.Record{}, errLeft
+	}
+	if c.isClaim() {
+		return s.adoptClaim(c)
 	}
 	if err := s.prepareGroupVolume(s.groupKey(c.at), used, !used); err != nil {
 		return lineage.Record{}, err
@@ -196,7 +225,7 @@ func (s *Store) InstallGroupCopy(id string, expected uint64, guard Guard) (linea
 	v, err := s.lookupGroupCopy(id)
 	c, malformed := parseGroupCopy(id)
 	if errors.Is(err, ErrUnknown) && malformed == nil {
-		err = cmp.Or(s.explainAbsence(c.at, expected), err)
+		err = cmp.Or(s.explainAbsence(c, expected), err)
 	}
 	if err != nil {
 		return lineage.Record{}, err
@@ -206,6 +235,9 @@ func (s *Store) InstallGroupCopy(id string, expected uint64, guard Guard) (linea
 	}
 	if s.DetachCopy != nil {
 		defer s.DetachCopy(v, false)()
+	}
+	if c.isClaim() {
+		return s.installClaim(c, v, expected, guard)
 	}
 	err = guard(func() error {
 		s.arranging.Lock()
@@ -279,7 +311,11 @@ func (s *Store) displace(c groupCopy, dir string, expected uint64) error {
 }
 
 // explainAbsence returns why the node lacks a copy that should be installed, or nil if its records do not tell.
-func (s *Store) explainAbsence(at Location, expected uint64) error {
+func (s *Store) explainAbsence(c groupCopy, expected uint64) error {
+	if c.isClaim() {
+		return s.explainAbsentClaim(c, expected)
+	}
+	at := c.at
 	_, recorded := s.groupRecord(s.groupKey(at))
 	switch v, _ := s.lookupGroupVolume(at); { // compareGroupVolume reports the error
 	case v.CopyID != "":
@@ -310,7 +346,13 @@ func (s *Store) ShelveGroupCopy(id string, expected uint64, guard Guard) (lineag
 // shelve keeps the volume's record, so that a task that still expects the volume here fails instead of starting empty.
 func (s *Store) shelve(id string) error {
 	c, err := parseGroupCopy(id)
-	if err = errors.Join(err, s.makeShelf()); err != nil {
+	if err != nil {
+		return err
+	}
+	if c.isClaim() {
+		return s.shelveClaim(c)
+	}
+	if err := s.makeShelf(c); err != nil {
 		return err
 	}
 	parent, dir, err := openParent(s.GroupDir(c.at.Group), c.at.Path)

@@ -2,11 +2,14 @@ package volume
 
 import (
 	"errors"
+	"path/filepath"
 
 	"muster/isolate/volume/lineage"
 	"muster/node/agent/trash"
 	"muster/offers/extension/generation"
 )
+
+func (s *Store) binOf(c groupCopy) string { return filepath.Join(s.diskOf(c), "trash") }
 
 // DiscardGroupCopy moves a copy that is not installed to the trash, unless it has a higher generation than expected.
 // Undeleting it creates another group volume.
@@ -36,7 +39,7 @@ func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
 	item.History.ID = item.Path
 	blank, err := IsBlank(v.Dir, v.History.Generation)
 	item.Incomplete = blank || err != nil || CheckComplete(v.Dir, v.History.Generation) != nil
-	if _, err := s.Trash.Put(s.groupBin(), v.Dir, "", item); err != nil {
+	if _, err := s.Trash.Put(s.binOf(c), v.Dir, "", item); err != nil {
 		return err
 	}
 	s.dropShelvedRecord(c.at, v.History)
@@ -51,7 +54,7 @@ func (s *Store) RecallGroupCopy(id string) error {
 	if err != nil {
 		return err
 	}
-	entries, err := s.Trash.List(s.groupBin())
+	entries, err := s.Trash.List(s.binOf(c))
 	for _, e := range entries {
 		if e.Location != DiscardedLocation(id) {
 			continue
@@ -59,7 +62,7 @@ func (s *Store) RecallGroupCopy(id string) error {
 		if e.Incomplete {
 			return ErrIncomplete
 		}
-		if err := s.makeShelf(); err != nil {
+		if err := s.makeShelf(c); err != nil {
 			return err
 		}
 		h := e.History

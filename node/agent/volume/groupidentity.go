@@ -12,6 +12,7 @@ import (
 	"al.essio.dev/pkg/shellescape"
 
 	"muster/isolate/volume/lineage"
+	"muster/offers/extension/claimvolume"
 	"muster/offers/extension/generation"
 )
 
@@ -89,11 +90,15 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 		return err
 	}
 
+	at := groupLocation(mount)
+	if claimvolume.Is(at.Group, at.Path) {
+		return fmt.Errorf("%w: only pods can mount %s, which is the volume of a Kubernetes claim", ErrLocation, at.Path)
+	}
+
 	// A reader that overtook a writer would mark the writer's new volume as a placeholder.
 	s.preparing.Lock()
 	defer s.preparing.Unlock()
 
-	at := groupLocation(mount)
 	_, recorded := s.groupRecord(s.groupKey(at))
 	err := s.compareGroupVolume(at, used)
 	if used && s.isPlaceholder(at) {

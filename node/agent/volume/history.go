@@ -34,7 +34,7 @@ func (s *Store) recordedHistory(v Volume) lineage.Record {
 // storedHistory returns the zero Record unless the directory has a history that belongs to the volume.
 func storedHistory(v Volume) (lineage.Record, error) {
 	h, err := lineage.Read(v.Dir)
-	if errors.Is(err, lineage.ErrNoRecord) || err == nil && h.ID != v.ID() {
+	if errors.Is(err, lineage.ErrNoRecord) || (err == nil && !v.ownsHistory(h.ID)) {
 		return lineage.Record{}, nil
 	}
 	return h, err
@@ -157,6 +157,9 @@ func (s *Store) AdvanceGeneration(v Volume, expected uint64) error {
 // to Verify.
 func (s *Store) AdvanceForTask(volumes []Volume, expected uint64) error {
 	for _, v := range volumes { // a standby copy stays one unless all of its volumes are complete
+		if s.isVacant(v) {
+			return named("volume "+v.ID(), errVacant)
+		}
 		release := s.detachCopy(v, false)
 		err := s.checkComplete(v)
 		if release(); errors.Is(err, ErrIncomplete) {

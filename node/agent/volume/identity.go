@@ -34,15 +34,23 @@ type fingerprint struct {
 // stamp gives a directory a new identity and syncs it to disk.
 func stamp(dir string) (identity, error) {
 	marker := rand.Text()
+	if writeMarker(dir, marker) {
+		return identity{Marker: marker}, durable.SyncDir(dir)
+	}
+	f, err := fingerprintOf(dir)
+	return identity{Fingerprint: f}, err
+}
+
+// writeMarker reports whether it has stored a marker. It does not sync the directory.
+func writeMarker(dir, marker string) bool {
 	for _, name := range markerAttributes {
 		// If setting the attribute fails for any reason (unsupported, not permitted, read-only, full), try the next
 		// alternative.
 		if unix.Setxattr(dir, name, []byte(marker), 0) == nil {
-			return identity{Marker: marker}, durable.SyncDir(dir)
+			return true
 		}
 	}
-	f, err := fingerprintOf(dir)
-	return identity{Fingerprint: f}, err
+	return false
 }
 
 // matches reports whether dir has this identity.

@@ -9,7 +9,7 @@ import (
 // User is a container that has a volume, or will get it when it starts.
 type User struct {
 	Container string // the container's ID, prefixed with the IDs of its parents
-	Outermost string // ID of the top-level container
+	Outermost string // ID of the top-level container or cgroup that a snapshot must freeze; "" if it does not write
 	PID       int    // 0 unless the container is running
 }
 

@@ -39,6 +39,8 @@ type Config struct {
 	OnCreate  func(Volume) // called before Create succeeds; may be nil
 	Suspended bool         // the Store has no volumes or disks, and neither reads nor writes its records
 	Log       *slog.Logger
+
+	ApplyQuota func(Volume) // puts an empty volume under its quota; may be nil
 }
 
 // Store creates, verifies and destroys the persistent volumes of one agent. It is safe for concurrent use. Its
@@ -267,7 +269,7 @@ func (s *Store) Create(v Volume) error {
 	if err := s.restamp(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
-	if err := s.writeHistory(v, lineage.New(v.ID())); err != nil {
+	if err := s.writeHistory(v, v.firstHistory()); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	s.track(v)
@@ -285,7 +287,10 @@ func (s *Store) CheckDestroy(v Volume) error {
 	e := s.track(v)
 	e.busy.Lock()
 	defer e.busy.Unlock()
-	return s.checkDestroy(e)
+	if err := s.checkDestroy(e); err != nil {
+		return err
+	}
+	return s.checkRelease(v)
 }
 
 func (s *Store) checkDestroy(e *entry) error {

@@ -28,7 +28,7 @@ type Volume struct {
 
 	// These are set for a group volume that is an installed copy, and for that copy. See groupcopy.go.
 	CopyID    string
-	Installed Location
+	Installed Location // the group volume, or the reservation of a claim
 }
 
 // FromResource returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes

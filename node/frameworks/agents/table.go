@@ -102,6 +102,17 @@ func (t *Table) List() []Member {
 	return all
 }
 
+// Stored returns the record of an agent, which may be gone, or nil.
+func (t *Table) Stored(agent string) *registry.Agent {
+	at, found := slices.BinarySearchFunc(t.Source, agent, func(a *registry.Agent, id string) int {
+		return strings.Compare(idOf(a), id)
+	})
+	if !found {
+		return nil
+	}
+	return t.Source[at]
+}
+
 // Named returns one agent for each host name that the cluster has, and prefers those that are reachable.
 func (t *Table) Named(hosts ...string) []string {
 	found := map[string]string{}

@@ -36,23 +36,25 @@ func (b *Schedulers) newController(term *feature.Term, def spec.Cluster, access 
 			return b.kubernetesImageSupport(def, image).Allows(architecture)
 		},
 		Directory: b.Groups.Directory, Ledger: b.Groups.Ledger(), Network: b.cfg.Network.Map,
-		LacksDefaultLevel: access.LacksDefaultLevel,
+		LacksDefaultLevel: access.LacksDefaultLevel, Volumes: &b.groupVolumes,
 		AgentUsage: func(ctx context.Context, id string) (apitypes.UsageView, error) {
 			return getFromAgent[apitypes.UsageView](ctx, b, id, "/muster/v1/usage")
 		},
 	})
 }
 
-// loadKubernetesUsage enters the pods of groups in the ledger, before another scheduler can use their part of a quota.
-func (b *Schedulers) loadKubernetesUsage() {
+// loadKubernetesRecords enters the pods of groups in the ledger, before another scheduler can use their part of a quota.
+// It also reports the claims, which the volume catalog would otherwise take for deleted.
+func (b *Schedulers) loadKubernetesRecords(term *feature.Term) {
 	for name, value := range b.storedEntries(clusters.Store) {
 		var def spec.Cluster
-		if json.Unmarshal(value, &def) != nil || len(def.Namespaces) == 0 { // the supervisor logs an unreadable definition
+		if json.Unmarshal(value, &def) != nil { // the supervisor logs an unreadable definition
 			continue
 		}
 		store := clusters.Store + "/" + name
 		if s, err := kubernetes.New(def, store, [32]byte{}, b.storedEntries(store)); err == nil { // the controller reports it
 			s.SetGroups(b.Groups.Directory, b.Groups.Ledger())
+			s.SetCatalog(&b.groupVolumes, term.UpgradeFinished)
 		}
 	}
 }

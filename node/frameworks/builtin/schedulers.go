@@ -155,7 +155,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 	})
 	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
 	b.Jobs = newRunner(b, jobs.Store, jobs.New, b.jobEventReporter())
-	b.groupVolumes.OnJobs, b.groupVolumes.OnHomes = b.Services.Wake, b.Jobs.Wake
+	b.groupVolumes.OnUsers, b.groupVolumes.OnHomes = b.Services.Wake, b.Jobs.Wake
 	b.groupVolumes.Mutex = &sync.Mutex{}
 	b.Mover = b.newMover()
 	b.Marathon = b.newMarathonAPI()
@@ -193,8 +193,8 @@ func (b *Schedulers) Lead(term *feature.Term) {
 	b.registrations.reset(recovering)
 	term.OnCommit(b.registrations.observeCommit)
 	b.Groups.Lead(term)
-	b.loadKubernetesUsage()
 	b.groupVolumes.Reset()
+	b.loadKubernetesRecords(term)
 	b.platforms.reset()
 	b.Mover.Lead(term)
 	b.Services.Lead(term)

@@ -7,16 +7,18 @@ import (
 
 	"muster/node/frameworks/kubernetes/object"
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/offers/extension/claimvolume"
 	"muster/offers/mesos"
 )
 
 // A claim's volume can exist without a record: the replicated state was restored from an older snapshot, or the volume
 // was undeleted. The scheduler therefore searches the agents for every unknown volume, and adopts it if it exists.
+// That only gives the claim a record. Which of several copies is live is the decision of the catalog.
 
 // HoldsVolume reports whether resources include the volume with the given name.
 func HoldsVolume(resources []*mesos.Resource, name string) bool {
 	return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {
-		return reservedFor(r) == name && r.GetDisk().GetPersistence() != nil
+		return claimvolume.ReservedFor(r) == name && r.GetDisk().GetPersistence() != nil
 	})
 }
 
@@ -73,11 +75,12 @@ func (s *Scheduler) adoptVolume(c *object.Claim) {
 			continue
 		}
 		v := &volume{Name: name, Claim: c.Ref(), Node: s.nodeNameOn(a), Agent: a.id, Created: true, Published: true}
+		v.Size = units(a.reservation(name).Scalar("disk"))
 		if o := s.volumeObjects[name]; o != nil && o.Node() != "" {
 			v.Node = o.Node()
 		}
 		s.volumes[name] = v
-		s.driver.Write(volumeKey+name, v)
+		s.storeVolume(v)
 		s.syncVolume(v)
 		return
 	}
@@ -87,7 +90,7 @@ func (s *Scheduler) adoptVolume(c *object.Claim) {
 func (s *Scheduler) nodeNameOn(a *agent) string {
 	name, taken := preferredNodeName(a.offers[0]), false
 	for _, v := range sorted(s.volumes) {
-		if taken = taken || v.Node == name; v.Agent == a.id {
+		if taken = taken || v.Node == name; v.Agent == a.id && v.Node != "" {
 			return v.Node
 		}
 	}
@@ -112,7 +115,7 @@ func (s *Scheduler) reassignVolume(c *object.Claim) {
 	o := s.volumeObjects[v.Name]
 	if o != nil && o.Spec.ClaimRef.UID == c.UID || o == nil && s.claimOf(v) == nil && v.Claim.Namespace == c.Namespace {
 		v.Claim = c.Ref()
-		s.driver.Write(volumeKey+v.Name, v)
+		s.storeVolume(v)
 		s.syncVolume(v)
 	}
 }
@@ -132,7 +135,7 @@ func (s *Scheduler) storageProblems() (problems []string) {
 				"copy the data to a claim of the StorageClass %s", o.Name, path, StorageClass))
 		}
 	}
-	return append(problems, s.hostPathProblems()...)
+	return slices.Concat(problems, s.catalogProblems(), s.hostPathProblems())
 }
 
 // hostPathProblems reports the pods that write to their node's file system.

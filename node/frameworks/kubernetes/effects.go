@@ -63,10 +63,15 @@ type (
 	// CreateVolume creates the PersistentVolume for a claim.
 	CreateVolume struct {
 		Name, Node string
-		Claim      *object.Claim
+		Claim      object.Ref
+		Size       float64 // in MiB
+		Settings   VolumeSettings
 	}
 	// DeleteVolume deletes a PersistentVolume object.
-	DeleteVolume struct{ Name, UID string }
+	DeleteVolume struct {
+		Name, UID string
+		Force     bool // it is about to be created again, so its claim does not protect it
+	}
 	// RejectClaim reports why a claim has no volume, and lets kube-scheduler select another node for it.
 	RejectClaim struct {
 		Claim  object.Ref

@@ -106,6 +106,8 @@ func (s *Scheduler) bindPod(p *pod, r *request) {
 	switch n := s.nodes[r.node]; {
 	case n == nil || !n.schedulable() || !p.allowsPool(n):
 		s.reply(r, Reply{Error: "node " + r.node + " is not available in muster"})
+	case s.volumeObstacle(p) != "":
+		s.reply(r, Reply{Error: s.volumeObstacle(p)})
 	case p.hasTaskOn(n):
 		if p.task.running {
 			s.reply(r, Reply{})

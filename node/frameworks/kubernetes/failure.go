@@ -19,6 +19,11 @@ type failure struct {
 
 func (f *failure) record(now time.Time, status *mesos.TaskStatus) {
 	f.message = cmp.Or(status.GetMessage(), status.GetState().String())
+	f.delay(now)
+}
+
+// delay postpones the next attempt.
+func (f *failure) delay(now time.Time) {
 	f.backoff = min(max(2*f.backoff, time.Second), maxBackoff)
 	f.retryAt = now.Add(f.backoff)
 }

@@ -152,15 +152,10 @@ func (s *Scheduler) countUsage(usage map[tenant.Account]tenant.Amounts) {
 			add(namespace, quotaCost(t.Amount, t.Limits))
 		}
 	}
-	for _, v := range sorted(s.volumes) {
-		if s.cluster.Namespaces[v.Claim.Namespace] == "" {
-			continue
+	for _, v := range s.volumes {
+		if s.cluster.Namespaces[v.Claim.Namespace] != "" {
+			add(v.Claim.Namespace, tenant.NewAmounts(0, 0, v.Size, 0))
 		}
-		if c := s.claimOf(v); v.Size == 0 && c != nil {
-			v.Size = units(claimAmount(c)[disk])
-			s.driver.Write(volumeKey+v.Name, v)
-		}
-		add(v.Claim.Namespace, tenant.NewAmounts(0, 0, v.Size, 0))
 	}
 }
 

@@ -29,6 +29,8 @@ func (s *Scheduler) placePods(waiting []*pod) {
 		blocked := ""
 		if p.overQuota = s.checkQuota(p); p.overQuota != nil {
 			blocked = p.overQuota.Error()
+		} else if why := s.volumeObstacle(p); why != "" {
+			blocked = why
 		} else if int64(p.Spec.Priority) <= blockedPriority {
 			blocked = "muster is freeing resources for a pod of higher priority"
 		} else if p.queuedAt.Before(restart) || inherited && !s.appearedAfter(p, s.syncedAt) {

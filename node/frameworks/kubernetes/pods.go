@@ -123,6 +123,7 @@ func (s *Scheduler) syncPods() (waiting []*pod) {
 func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 	p.candidates, p.preemption = nil, nil
 	s.keepTasksOn(p, p.Spec.NodeName)
+	s.recordCompanions(p)
 	n := s.nodes[p.Spec.NodeName]
 	switch {
 	case p.Terminating():
@@ -143,7 +144,7 @@ func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 	case p.task != nil:
 		p.agentInactive = false
 		return s.syncSize(p, n)
-	default:
+	case s.volumeObstacle(p) == "": // a task would keep its node from installing another copy
 		s.admitPod(p, n)
 	}
 	return false

@@ -19,6 +19,9 @@ func HoldDeletions(store string, entries map[string][]byte) (writes []*registry.
 			held = append(held, v.Name)
 		}
 		v.Created, v.Published, v.Deleting = true, true, false
+		if v.Replaced != nil { // an administrator may have changed the policy since
+			v.Replaced.ReclaimPolicy = "Retain"
+		}
 		d.Write(volumeKey+v.Name, v)
 	}
 	writes, _ = d.TakeOutput()

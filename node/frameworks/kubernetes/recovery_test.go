@@ -8,7 +8,8 @@ import (
 
 func TestRecoveredVolumeIsNotDeletedUnchecked(t *testing.T) {
 	entries := map[string][]byte{
-		volumeKey + "new": []byte(`{"name":"new"}`), volumeKey + "old": []byte(`{"name":"old","deleting":true}`),
+		volumeKey + "moved": []byte(`{"name":"moved","replaced":{"reclaimPolicy":"Delete"}}`),
+		volumeKey + "new":   []byte(`{"name":"new"}`), volumeKey + "old": []byte(`{"name":"old","deleting":true}`),
 	}
 	writes, held := HoldDeletions("store", entries)
 	for _, e := range writes {
@@ -22,7 +23,7 @@ func TestRecoveredVolumeIsNotDeletedUnchecked(t *testing.T) {
 		t.Error("the deletion resumes although the API server has not listed the volumes")
 	}
 	for _, v := range s.volumes {
-		if v.Deleting || !v.Created || !v.Published {
+		if v.Deleting || !v.Created || !v.Published || (v.Replaced != nil && v.Replaced.ReclaimPolicy != "Retain") {
 			t.Errorf("volume %+v can be deleted without a request", v)
 		}
 	}

@@ -31,6 +31,7 @@ type Scheduler struct {
 
 	storedAgents func() []*registry.Agent
 	groups       groups
+	catalog      catalogLink
 
 	// These fields are stored.
 	nodes     map[string]*node   // by name
@@ -74,6 +75,9 @@ func New(cluster spec.Cluster, store string, seed [32]byte, entries map[string][
 	}
 	if s.volumes, err = load[volume](entries, volumeKey); err != nil {
 		return nil, err
+	}
+	for _, v := range s.volumes {
+		v.parsed, v.invalidProtection = v.Protection.parse()
 	}
 	upgrading, err := load[node](entries, upgradeKey)
 	if err != nil {
@@ -187,6 +191,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	s.begin(now)
 	s.countOffers()
 	s.followVolumes()
+	s.readCatalog()
 	switch {
 	case !s.driver.Subscribed():
 	case s.cluster.Deleting:
@@ -203,6 +208,7 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.syncMirrors()
 	}
 	s.recordUsage()
+	s.reportVolumes()
 	s.reportOccupancy()
 	s.expireRequests()
 	s.answerOffers()

@@ -11,6 +11,28 @@ import (
 // SetStoredAgents sets the function that lists the agents in the replicated state. It must do no I/O.
 func (s *Scheduler) SetStoredAgents(list func() []*registry.Agent) { s.storedAgents = list }
 
+// storedAgent returns nil if the replicated state has no agent with an ID.
+func (s *Scheduler) storedAgent(id string) *registry.Agent {
+	for _, a := range s.storedAgents() {
+		if a.GetInfo().GetId().GetValue() == id {
+			return a
+		}
+	}
+	return nil
+}
+
+// isMember reports whether an agent ID can still register.
+func (s *Scheduler) isMember(agent string) bool {
+	a := s.storedAgent(agent)
+	return a != nil && a.GetStatus() != registry.Agent_GONE
+}
+
+// isSameMachine reports whether two agent IDs have the same authenticated peer ID.
+func (s *Scheduler) isSameMachine(a, b string) bool {
+	peer := s.storedAgent(a).GetPeerId()
+	return peer != "" && peer == s.storedAgent(b).GetPeerId()
+}
+
 func (s *Scheduler) isAvailable(agent string) bool {
 	return s.machines[agent] != "" || s.agents[agent] != nil && len(s.agents[agent].offers) > 0
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/offers/claim"
+	"muster/offers/extension/claimvolume"
 	"muster/offers/mesos"
 )
 
@@ -85,7 +86,7 @@ func (s *Scheduler) podTaskInfo(p *pod, t *task, resources []*mesos.Resource) *m
 	info.Labels.Labels = append(info.Labels.Labels, label(protocol.PriorityLabel, fmt.Sprint(p.Spec.Priority)).Labels...)
 	for _, name := range p.Claims() {
 		if c := s.claims[name]; c != nil {
-			info.Labels.Labels = append(info.Labels.Labels, label("muster.uses-volume", volumeName(c)).Labels...)
+			info.Labels.Labels = append(info.Labels.Labels, label(claimvolume.UserLabel, volumeName(c)).Labels...)
 		}
 	}
 	if len(p.Claims()) > 0 {

@@ -46,8 +46,10 @@ func (s *Scheduler) attachTask(t *task) {
 	if !t.Exited {
 		s.driver.Track(t.ID, t.Agent)
 	}
-	if v := s.volumes[t.Volume]; v != nil {
-		v.task = t
+	if t.Volume != "" {
+		if v := s.volumes[t.Volume]; v != nil && !v.hasLeft(t.Agent) {
+			v.task = t
+		}
 		return
 	}
 	if p := s.touchPod(t.PodUID); p.task == nil {
@@ -62,10 +64,10 @@ func (s *Scheduler) removeTask(t *task) {
 	delete(s.releasing, t.ID)
 	s.driver.Write(taskKey+t.ID, nil)
 	s.driver.Untrack(t.ID)
-	if v := s.volumes[t.Volume]; v != nil {
-		v.task = nil
-	} else {
+	if t.Volume == "" {
 		s.touchPod(t.PodUID).detachTask(t)
+	} else if v := s.volumes[t.Volume]; v != nil && v.task == t {
+		v.task = nil
 	}
 }
 
@@ -151,7 +153,7 @@ func (s *Scheduler) updateTask(t *task, status *mesos.TaskStatus) {
 		}
 		s.driver.Write(taskKey+t.ID, t)
 	case over(state):
-		if v := s.volumes[t.Volume]; v != nil && !killed {
+		if v := s.volumes[t.Volume]; v != nil && v.task == t && !killed {
 			v.failure.record(s.now, status)
 		} else if p := s.pods[t.PodUID]; p != nil && slices.Contains(p.tasks(), t) {
 			p.failure.record(s.now, status)

@@ -19,11 +19,7 @@ const (
 	Provisioner = "muster/volume"
 )
 
-const (
-	volumePrefix = "pvc-"
-	// volumeGeneration is the generation that every launch and DESTROY expects. A claim never switches to other data.
-	volumeGeneration = generation.First
-)
+const volumePrefix = "pvc-"
 
 // provisionTimeout is how long a claim waits for disk space on its selected node.
 const provisionTimeout = 30 * time.Second
@@ -32,16 +28,30 @@ const provisionTimeout = 30 * time.Second
 type volume struct {
 	Name      string     `json:"name"`
 	Claim     object.Ref `json:"claim"`
-	Node      string     `json:"node"`
+	Node      string     `json:"node"` // "" after a move, until the new agent has been offered
 	Agent     string     `json:"agent"`
 	Created   bool       `json:"created,omitempty"`   // the volume has been mounted
 	Published bool       `json:"published,omitempty"` // its PersistentVolume has been observed, so the volume may hold data
 	Deleting  bool       `json:"deleting,omitempty"`
 
-	Size float64 `json:"size,omitempty"` // in MiB; set only if the volume counts toward a group's quota
+	Size float64 `json:"size,omitempty"` // in MiB; 0 until the claim has been observed
 
-	task    *task
+	// These are set only after an upgrade has been finished. See catalog.go and relocate.go.
+	Copy       string          `json:"copy,omitempty"` // the ID of the catalog's live copy
+	Generation uint64          `json:"generation,omitempty"`
+	Protection protection      `json:"protection,omitzero"`
+	With       []string        `json:"with,omitempty"` // the other volumes of its latest pods, sorted
+	Former     []*formerSite   `json:"former,omitempty"`
+	Replaced   *VolumeSettings `json:"replaced,omitempty"` // of the PersistentVolume that is being replaced
+
+	task    *task // on Agent
 	failure failure
+
+	parsed            parsedProtection
+	invalidProtection error
+	hold              string // why pods must wait; it completes the sentence "the volume ..."
+	stopObstacle      string // why its pods are not deleted for a move
+	hasPods           bool   // pods may have it mounted, even without its task
 
 	usedBytes int64 // measured only while the node is low on disk space
 }
@@ -64,9 +74,11 @@ func (s *Scheduler) volumeOf(c *object.Claim) *volume { return s.volumes[volumeN
 func (s *Scheduler) setFlag(v *volume, flag *bool) {
 	if !*flag {
 		*flag = true
-		s.driver.Write(volumeKey+v.Name, v)
+		s.storeVolume(v)
 	}
 }
+
+func (s *Scheduler) storeVolume(v *volume) { s.driver.Write(volumeKey+v.Name, v) }
 
 // syncVolumes creates volumes for claims, keeps them mounted on their nodes, and destroys released ones.
 func (s *Scheduler) syncVolumes() {
@@ -78,7 +90,7 @@ func (s *Scheduler) syncVolumes() {
 		unused := released(o) && !s.volumes[o.Name].describedBy(o) ||
 			o.Terminating() && o.Spec.ReclaimPolicy != "Delete" && o.Status.Phase != "Bound"
 		if o.Annotations.ProvisionedBy == Provisioner && unused && s.attempt("delete volume", o.UID) {
-			s.emit(DeleteVolume{o.Name, o.UID})
+			s.emit(DeleteVolume{Name: o.Name, UID: o.UID})
 		}
 	}
 }
@@ -105,16 +117,41 @@ func (s *Scheduler) claimOf(v *volume) *object.Claim {
 
 func (s *Scheduler) syncVolume(v *volume) {
 	o, c := s.volumeObjects[v.Name], s.claimOf(v)
-	claimed := c != nil
 	if o != nil {
 		s.setFlag(v, &v.Published)
+		s.syncProtection(v, o.AllAnnotations)
 	}
+	if c != nil && v.Size == 0 {
+		v.Size = units(claimAmount(c)[disk])
+		s.storeVolume(v)
+	}
+
 	// A published volume is kept even if its objects are missing: etcd may have been restored from a backup.
 	unused := !v.Published &&
-		(!v.Created && v.task == nil || !claimed && s.lasted("unclaimed", v.Name, provisionTimeout))
-	switch n := s.nodes[v.Node]; {
-	case v.Deleting || o != nil && released(o) && v.describedBy(o) || unused:
+		((!v.Created && v.task == nil) || (c == nil && s.lasted("unclaimed", v.Name, provisionTimeout)))
+	if v.Deleting || (o != nil && released(o) && v.describedBy(o)) || unused {
 		s.destroyVolume(v)
+		return
+	}
+
+	s.leaveFormerSites(v)
+	v.hold = s.holdVolume(v)
+	if v.hold == "" {
+		s.mountVolume(v, o, c)
+		if (c != nil && v.hasMovedFrom(o)) || v.Replaced != nil {
+			v.hold = switching
+		}
+	} else if v.Node != "" && s.liveCopy(v).Node != nil { // it starts while the copy is being installed
+		s.startNodeOn(v.Agent, v.Node)
+	}
+	if v.hold != "" {
+		s.since("held", v.Name)
+	}
+}
+
+// mountVolume keeps a volume mounted on its node. o and c may be nil.
+func (s *Scheduler) mountVolume(v *volume, o *object.Volume, c *object.Claim) {
+	switch n := s.nodes[v.Node]; {
 	case n == nil:
 		s.startNodeOn(v.Agent, v.Node)
 	case v.task == nil:
@@ -128,9 +165,7 @@ func (s *Scheduler) syncVolume(v *volume) {
 	case v.task.running:
 		v.failure = failure{}
 		s.setFlag(v, &v.Created)
-		if o == nil && claimed && s.attempt("create volume", v.Name) {
-			s.emit(CreateVolume{v.Name, v.Node, c})
-		}
+		s.publishVolume(v, o, c)
 	}
 }
 
@@ -147,9 +182,9 @@ func (s *Scheduler) provision(c *object.Claim) {
 			problem = err.Error()
 			break
 		}
-		v := &volume{Name: volumeName(c), Claim: c.Ref(), Node: n.Name, Agent: n.Agent}
+		v := &volume{Name: volumeName(c), Claim: c.Ref(), Node: n.Name, Agent: n.Agent, Size: units(need[disk])}
 		s.volumes[v.Name] = v
-		s.driver.Write(volumeKey+v.Name, v)
+		s.storeVolume(v)
 		s.launchVolume(v, n, s.agent(n.Agent).createVolume(v.Name, s.cluster.Role, need))
 	default:
 		s.wantOffers("provision", c.UID)
@@ -184,6 +219,6 @@ func (s *Scheduler) launchVolume(v *volume, n *node, r *mesos.Resource) {
 	}
 	s.addTask(t)
 	info := n.taskInfo(t.ID, "volume/"+v.Claim.String(), t.Task, []*mesos.Resource{r})
-	info.Labels = label(generation.Label, fmt.Sprint(volumeGeneration))
+	info.Labels = label(generation.Label, fmt.Sprint(v.generation()))
 	s.agent(n.Agent).launch(info)
 }

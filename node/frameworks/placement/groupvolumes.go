@@ -11,23 +11,27 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/secrets/catalog"
+	"muster/offers/extension/claimvolume"
 	"muster/offers/extension/generation"
 	"muster/offers/tenant"
 )
 
 // GroupVolumes is what the schedulers tell each other about group volumes. The services' scheduler decides where
-// they are, and the jobs' scheduler reports their other users. Either may lag behind the other, so the nodes
-// fence the volumes too. For the jobs, a nil value tracks nothing.
+// they are, and those of the jobs and of Kubernetes report their other users. Each may lag behind the others, so the
+// nodes fence the volumes too. For the jobs, a nil value tracks nothing.
 type GroupVolumes struct {
-	// OnHomes and OnJobs are called after each change. They must not block, and may be nil.
-	OnHomes, OnJobs func()
+	// OnHomes and OnUsers are called after each change. They must not block, and may be nil.
+	OnHomes, OnUsers func()
 	// Mutex may be nil if only one goroutine uses the value.
 	Mutex tenant.Locker
 
 	homes map[string]map[string]VolumeHome // by group and name; nil until the services' scheduler has loaded
 	jobs  map[string]JobVolumes            // by job ID; nil until the jobs' scheduler has loaded
 
-	homesVersion, jobsVersion int
+	claims        map[string][]ClaimVolume // by cluster
+	claimWatchers map[*func()]bool
+
+	homesVersion, jobsVersion, claimsVersion int
 }
 
 // VolumeHome tells where the users of a tracked group volume may run. It is never modified.
@@ -41,6 +45,8 @@ type VolumeHome struct {
 	Vacate  map[string]bool  // the agents on which its users must stop
 	Owner   catalog.Consumer // whose secrets its backups use
 
+	Occupied map[string]bool // for a claim, the agents that may not have shelved an earlier copy yet
+
 	Unplaced bool // it has no node yet, so a job must propose one instead of starting there
 }
 
@@ -53,6 +59,12 @@ type LiveCopy struct {
 	NewWait     string // why no task may write to it together with new persistent volumes, or ""
 	Drained     bool   // its node is being drained, or has been
 	Exists      bool   // its node has confirmed it, so no task may create it
+
+	// These are set only for the volume of a claim.
+	ID         string
+	Generation uint64
+	Lost       bool
+	Unreserved bool // its node cannot install it until the cluster has reserved disk space
 }
 
 // JobVolumes describes a job that mounts group volumes. It is never modified.
@@ -68,17 +80,18 @@ type JobVolumes struct {
 // Reset prepares for a new term.
 func (g *GroupVolumes) Reset() {
 	defer g.lock()()
-	g.homes, g.jobs = nil, nil
+	g.homes, g.jobs, g.claims = nil, nil, nil
 }
 
 // LoadHomes replaces all homes, which are given by group and name.
 func (g *GroupVolumes) LoadHomes(homes map[string]map[string]VolumeHome) {
 	g.update(&g.homesVersion, g.OnHomes, func() bool { g.homes = homes; return true })
+	g.wakeClaimWatchers()
 }
 
 // SetHome sets or, if home is nil, deletes the home of a volume. It reports whether that is a change.
 func (g *GroupVolumes) SetHome(group, name string, home *VolumeHome) bool {
-	return g.update(&g.homesVersion, g.OnHomes, func() bool {
+	changed := g.update(&g.homesVersion, g.OnHomes, func() bool {
 		old, had := g.homes[group][name]
 		if g.homes == nil || home == nil && !had || home != nil && had && reflect.DeepEqual(old, *home) {
 			return false
@@ -93,6 +106,10 @@ func (g *GroupVolumes) SetHome(group, name string, home *VolumeHome) bool {
 		}
 		return true
 	})
+	if changed && group == claimvolume.Group {
+		g.wakeClaimWatchers()
+	}
+	return changed
 }
 
 // SetJobs updates some jobs, by ID. A value without an App deletes its job. With replace, it deletes all others.
@@ -100,7 +117,7 @@ func (g *GroupVolumes) SetJobs(changed map[string]JobVolumes, replace bool) {
 	if g == nil {
 		return
 	}
-	g.update(&g.jobsVersion, g.OnJobs, func() (differs bool) {
+	g.update(&g.jobsVersion, g.OnUsers, func() (differs bool) {
 		if differs = replace; replace {
 			g.jobs = map[string]JobVolumes{}
 		}

@@ -233,7 +233,7 @@ func (w *world) elect() {
 	for _, f := range w.frameworks {
 		f.restart()
 	}
-	w.groupVolumes.OnJobs, w.groupVolumes.OnHomes = w.services.wake, w.jobs.wake
+	w.groupVolumes.OnUsers, w.groupVolumes.OnHomes = w.services.wake, w.jobs.wake
 	w.checkQuarantine()
 }
 

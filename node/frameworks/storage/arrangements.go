@@ -29,6 +29,7 @@ type arrangement struct {
 
 	missing    bool
 	inUse      bool
+	unreserved bool
 	left       uint64 // the generation of a live copy that its node has fenced without the scheduler's knowledge
 	superseded bool
 }
@@ -43,6 +44,7 @@ func (a *arrangement) record(now time.Time, r protection.ArrangementReport) {
 	a.missing = r.Missing
 	a.superseded = r.Superseded
 	a.inUse = r.InUse
+	a.unreserved = r.Unreserved
 	if r.Error == "" {
 		a.done = true
 		a.delay = 0
@@ -161,7 +163,7 @@ func (cat *Catalog) FinishArrangement(now time.Time, r protection.ArrangementRep
 	a.record(now, r)
 	newer := r.Error == "" && r.Generation > r.Copy.Generation
 	switch live := cat.liveByID(r.Copy.Instance); {
-	case live != nil && r.Replaced:
+	case live != nil && (r.Replaced || vol.wasDeletedWithClaim(r)):
 		vol.dropReplacedCopy(live, r.Copy.Agent)
 	case live != nil && r.Error == "":
 		vol.confirmLiveCopy(live, a, r)

@@ -45,7 +45,7 @@ func (vol *Volume) beginCopySearch() {
 
 // lacksNode reports whether a tracked volume needs one live copy, and has none.
 func (vol *Volume) lacksNode() bool {
-	return vol.live.Len() == 0 && !vol.group.PerNode && len(vol.users()) > 0
+	return vol.live.Len() == 0 && !vol.group.PerNode && len(vol.users()) > 0 && !vol.isClaim()
 }
 
 func (vol *Volume) wantsCopyLists() bool { return vol.lacksNode() || vol.group.search.running() }

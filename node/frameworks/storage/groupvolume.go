@@ -105,6 +105,9 @@ func (vol *Volume) reconcileGroupVolume() {
 	}()
 
 	vol.agents.Refresh()
+	if vol.isClaim() {
+		vol.followClaim()
+	}
 	vol.locateLiveCopies()
 	if vol.volumeIndex.jobsVersion != 0 {
 		vol.applyUsers()
@@ -113,7 +116,7 @@ func (vol *Volume) reconcileGroupVolume() {
 	vol.confirmLiveCopies()
 	vol.backups.advance(vol.now, vol)
 	search := vol.backups.describeSearch(vol)
-	if vol.volumeIndex.jobsVersion != 0 && search == "" {
+	if vol.volumeIndex.jobsVersion != 0 && search == "" && !vol.isClaim() {
 		vol.updateUnrestoredCopies()
 		vol.dropDispensableCopies()
 		vol.adoptLiveCopies()

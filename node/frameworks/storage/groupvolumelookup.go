@@ -2,16 +2,23 @@ package storage
 
 import (
 	"path"
+	"strings"
 
 	"muster/node/frameworks/placement"
+	"muster/offers/extension/claimvolume"
 )
 
 // This file resolves the names of group volumes, and describes them for the API.
 
-// VolumeID returns the ID for a name, which may be a service's, or the path of a group volume that has users.
+// VolumeID returns the ID for a name, which may be a service's, the path of a group volume that has users, or the name
+// of a claim's volume.
 func (cat *Catalog) VolumeID(name string) string {
 	if _, err := cat.definedVolume(name); err == nil {
 		return name
+	}
+	ofClaim := GroupVolumeID(claimvolume.Group, strings.TrimPrefix(name, "/"))
+	if IsClaimVolume(ofClaim) && cat.volumeIndex.tracked[ofClaim] != nil {
+		return ofClaim
 	}
 	for group := path.Dir(name); ; group = path.Dir(group) {
 		id := GroupVolumeID(group, name[len(path.Clean(group+"/x"))-1:])

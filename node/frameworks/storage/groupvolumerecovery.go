@@ -61,6 +61,9 @@ func (cat *Catalog) forgetLostCopy(vol *Volume, live *Copy) error {
 	if m := vol.activeMove(live.Index); m != nil {
 		return inProgress(m)
 	}
+	if claim := vol.claim(); claim != nil {
+		return invalid("/", "this is the volume of %s: %s", describeClaim(claim), vol.howToStartEmpty(live.Index))
+	}
 	if !live.IsLost() {
 		return invalid("/", "this is the live copy of a group volume, on %s: delete it with `muster volume rm %s`, or "+
 			"remove the node first if it is lost", live.Host, path.Join(vol.group.Group, vol.group.Name))

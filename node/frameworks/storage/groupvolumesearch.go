@@ -12,7 +12,7 @@ import (
 
 // mayHaveData reports whether a service has had persistent volumes, or a tracked volume has been in use.
 func (vol *Volume) mayHaveData() bool {
-	if vol.live.Len() > 0 {
+	if vol.live.Len() > 0 || vol.isClaim() {
 		return true
 	}
 	hasStarted := func(c *Copy) bool { return !c.isOnlyInBackups() }

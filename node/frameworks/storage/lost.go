@@ -100,8 +100,7 @@ func (vol *Volume) describeLoss(live *Copy) string {
 	if !vol.hasBackups() {
 		text, flag = text+", and has no scheduled backups", "FILE "+flag
 	}
-	return fmt.Sprintf("%s: run `muster volume restore %s %s`, or `muster service wipe %[2]s %[4]d` to start empty",
-		text, vol.id, flag, live.Index)
+	return fmt.Sprintf("%s: run `muster volume restore %s %s`, or %s", text, vol.id, flag, vol.howToStartEmpty(live.Index))
 }
 
 // restoresAutomatically reports whether the scheduler should start the restore of a lost instance. A restore that has

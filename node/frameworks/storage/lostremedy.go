@@ -41,8 +41,8 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 	case !possible:
 		v.Cause += ", and has neither a copy nor scheduled backups"
 		v.Remedy = fmt.Sprintf("if the disk is intact, join %s again, which for a worker also needs `muster node accept`; "+
-			"otherwise run `muster volume restore %s FILE --index %d`, or `muster service wipe %[2]s %[3]d` to start empty",
-			live.Host, vol.id, live.Index)
+			"otherwise run `muster volume restore %s FILE --index %d`, or %s",
+			live.Host, vol.id, live.Index, vol.howToStartEmpty(live.Index))
 		return v
 	case newest.Damage != "":
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d --force`, which uses the damaged copy, or "+
@@ -52,8 +52,8 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 	case request.Kind == Recovery:
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d`", vol.id, live.Index)
 	case live.Agent == instance.UnknownAgent:
-		v.Remedy = fmt.Sprintf("run `muster volume restore %s --index %d`, or `muster service wipe %[1]s %[2]d` to "+
-			"start empty", vol.id, live.Index)
+		v.Remedy = fmt.Sprintf("run `muster volume restore %s --index %d`, or %s", vol.id, live.Index,
+			vol.howToStartEmpty(live.Index))
 	default:
 		v.Remedy = fmt.Sprintf("run `muster volume restore %s --index %d`", vol.id, live.Index)
 	}
@@ -75,6 +75,9 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 
 func (vol *Volume) lossCause(live *Copy) string {
 	text := fmt.Sprintf("instance %d has lost its volume on %s", live.Index, live.Host)
+	if claim := vol.claim(); claim != nil {
+		text = describeClaim(claim) + " has lost its volume on " + live.Host
+	}
 	if live.Agent == instance.UnknownAgent {
 		text = fmt.Sprintf("instance %d has backups but no volume", live.Index)
 	}

@@ -100,6 +100,9 @@ func (mv *mover) stop(now time.Time, vol *Volume, m *Move) {
 		mv.seal(now, m)
 		return
 	}
+	if claim := vol.claim(); claim != nil {
+		m.Waiting = claim.Obstacle
+	}
 	if vol.stopTasksOn(now, live) {
 		vol.fence(live)
 		m.BeginFinalizing(live.id)

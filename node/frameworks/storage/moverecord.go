@@ -67,7 +67,7 @@ type Move struct {
 	// Unfenced means that the node with the retained volumes could not write to its disk that the instance has left.
 	Unfenced bool `json:"unfenced,omitempty"`
 
-	Waiting string `json:"-"` // why the move cannot leave the phase Reserving or Ready
+	Waiting string `json:"-"` // why the move cannot leave the phase Reserving, Ready or Stopping
 	Current *Copy  `json:"-"` // in a reader's copy: the live copy of the index, or nil
 	Copier  Copier `json:"-"` // in the worker's copy
 

@@ -26,6 +26,10 @@ func (vol *Volume) volumeMoveRequest(index int, agent string) *placement.Request
 	if (live != nil && live.Agent == agent) || vol.group.PerNode {
 		return r
 	}
+	if claim := vol.claim(); claim != nil {
+		requireClaimNode(r, claim)
+		return r
+	}
 	for _, u := range vol.usersAt(live) {
 		user := *u.app.FollowingVolumes(true)
 		user.Pools, user.Constraints = placementOf(&user)
@@ -131,6 +135,9 @@ func (mv *mover) obstacleForUsers(vol *Volume, m *Move, live *Copy) string {
 	if vol.volumeIndex.jobsVersion == 0 {
 		return "the leader is loading the jobs"
 	}
+	if claim := vol.claim(); claim != nil { // its pods are stopped like the tasks of a service
+		return claim.Obstacle
+	}
 	for _, u := range vol.users() {
 		if slices.Contains(u.job.Running, live.Agent) {
 			return "the job " + u.job.Owner.Job + " is running on the volume"
@@ -139,7 +146,7 @@ func (mv *mover) obstacleForUsers(vol *Volume, m *Move, live *Copy) string {
 	return ""
 }
 
-// stopUsers kills the tasks that have an agent's copy, and reports whether all have ended. The home tells the jobs.
+// stopUsers kills the tasks that have an agent's copy, and reports whether all have ended. The home tells the others.
 func (mv *mover) stopUsers(now time.Time, vol *Volume, agent string) (stopped bool) {
 	stopped = true
 	for _, u := range vol.users() {

@@ -116,6 +116,9 @@ func (vol *Volume) chooseRecoveryNode(live *Copy, preferred string) (_ *placemen
 // allowAnotherNode is the remedy for an instance that only its own node may run. Its commands do not wait for the
 // instance, whose node may be down.
 func (vol *Volume) allowAnotherNode() string {
+	if claim := vol.claim(); claim != nil {
+		return "make another node available to the Kubernetes cluster " + claim.Cluster
+	}
 	if vol.group != nil {
 		return "allow another node in the constraints and pools of all services and jobs that mount it, and move " +
 			"their data out of host paths"

@@ -124,6 +124,7 @@ type Omission struct {
 	Instances []RestorePart
 	// AtRisk has the IDs of the services that the restore would start on both restored data and other data of a
 	// volume with standby copies or backups. That includes a lost volume, which a second request would restore.
+	// The ID of a claim's volume stands for its pods.
 	AtRisk []string
 }
 
@@ -187,7 +188,12 @@ func (cat *Catalog) omissionOf(restored []string, writers []volumeUser) (o Omiss
 				continue
 			}
 			o.Volumes = append(o.Volumes, cat.PlainNames(id))
-			if vol := cat.volumes[id]; vol != nil && vol.isCaptured() && u.isActive() {
+			switch vol := cat.volumes[id]; {
+			case vol == nil || !vol.isCaptured():
+				continue
+			case u.claim != nil:
+				o.AtRisk = append(o.AtRisk, GroupVolumeID(u.group, u.Name))
+			case u.isActive():
 				o.AtRisk = append(o.AtRisk, u.service.id)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-// This file tells services and jobs on which nodes they can mount their group volumes.
+// This file tells services, jobs and claims on which nodes they can mount their group volumes.
 
 func (vol *Volume) wakeUsers() {
 	for _, u := range vol.users() {
@@ -51,6 +51,9 @@ func (vol *Volume) home(search string) placement.VolumeHome {
 		}
 		if m != nil && !m.CopiesInstance() { // the new volumes would keep writes that this one is about to lose
 			c.NewWait = "is being restored"
+		}
+		if vol.isClaim() {
+			vol.describeInstallation(&h, &c, live)
 		}
 		h.Copies = append(h.Copies, c)
 		if vol.isSwitching(live.Index) {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -13,10 +14,11 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/secrets/catalog"
+	"muster/offers/extension/claimvolume"
 	"muster/offers/extension/composelabel"
 )
 
-// This file knows which services and jobs use which group volumes.
+// This file knows which services, jobs and claims use which group volumes.
 
 // volumeIndex lists the users of all group volumes.
 type volumeIndex struct {
@@ -29,21 +31,28 @@ type volumeIndex struct {
 	stale       bool // users must be rebuilt
 	poll        driver.Ticker
 
+	claims        []placement.ClaimVolume
+	claimsVersion int
+
 	searched map[string]bool // the agents that have listed their copies; see copylists.go
 	skipped  map[string]bool // the agents for whose lists a user does not want to wait
 }
 
-// volumeUser is a service or a job that must run with a group volume.
+// volumeUser is a service, a job or a Kubernetes claim that must run with a group volume.
 type volumeUser struct {
 	definition.GroupMount
 	group   string
 	app     *definition.App
 	mounts  []definition.GroupMount // all that it must run with
-	service *Volume                 // nil for a job
-	job     placement.JobVolumes
+	service *Volume                 // nil for a job or a claim
+	job     placement.JobVolumes    // a claim has only Owner and Running
+	claim   *placement.ClaimVolume  // nil for a service or a job
 }
 
 func (u volumeUser) equal(other volumeUser) bool {
+	if u.claim != nil {
+		return reflect.DeepEqual(u.claim, other.claim)
+	}
 	return u.app == other.app && u.GroupMount == other.GroupMount && slices.Equal(u.job.Running, other.job.Running) &&
 		u.job.Proposed == other.job.Proposed
 }
@@ -78,7 +87,7 @@ func (vol *Volume) boundUsers() []volumeUser {
 
 // protects reports whether the user's definition asks for standby copies or backups of the volume.
 func (u volumeUser) protects() bool {
-	return u.app.Standby != nil && u.HoldsData() || u.app.Backup != nil && u.IsWritten()
+	return (u.app.Standby != nil && u.HoldsData()) || (u.app.Backup != nil && u.IsWritten())
 }
 
 // GroupVolumeID returns the ID under which the scheduler tracks a group volume, such as /shop/@uploads. Its
@@ -99,11 +108,18 @@ func GroupVolumePath(id string) string {
 // IsGroupVolume reports whether an ID is a GroupVolumeID. That of a service cannot begin like this.
 func IsGroupVolume(id string) bool { return path.Base(id)[0] == '@' }
 
-// IndexUsers applies the changes of the jobs, and of the services that are about to be reconciled.
+// IndexUsers applies the changes of the jobs and claims, and of the services that are about to be reconciled.
 func (cat *Catalog) IndexUsers(changed map[string]bool) {
 	x := &cat.volumeIndex
 	if jobs, version := cat.policy.GroupVolumes.JobsSince(x.jobsVersion); version != x.jobsVersion {
-		x.jobs, x.jobsVersion, x.stale = jobs, version, true
+		x.jobs = jobs
+		x.jobsVersion = version
+		x.stale = true
+	}
+	if claims, version := cat.policy.GroupVolumes.ClaimsSince(x.claimsVersion); version != x.claimsVersion {
+		x.claims = claims
+		x.claimsVersion = version
+		x.stale = true
 	}
 	for id := range changed {
 		vol := cat.volumes[id]
@@ -168,22 +184,26 @@ func (cat *Catalog) rebuildVolumeUsers() {
 	add := func(u volumeUser) {
 		u.group = path.Dir(u.app.ID)
 		for _, u.GroupMount = range u.mounts {
-			id := GroupVolumeID(u.group, u.Name)
-			users[id] = append(users[id], u)
+			if !claimvolume.Is(u.group, u.Name) { // the node rejects such a mount
+				id := GroupVolumeID(u.group, u.Name)
+				users[id] = append(users[id], u)
+			}
 		}
 	}
 	ids, ofNetwork := slices.Sorted(maps.Keys(x.mounting)), map[string][]definition.GroupMount{}
 	for _, id := range ids { // the containers of one network are on one node, so each depends on the volumes of all
 		if a := x.mounting[id][0]; networkOwner(a) != "" {
 			for _, m := range a.GroupMounts() {
-				if m.Writable = false; m.Shared {
+				m.Writable = false
+				if m.Shared {
 					ofNetwork[networkOwner(a)] = withMounts(ofNetwork[networkOwner(a)], []definition.GroupMount{m})
 				}
 			}
 		}
 	}
 	for _, id := range ids {
-		vol, latest, active := cat.volumes[id], x.mounting[id][0], x.mounting[id][1]
+		vol := cat.volumes[id]
+		latest, active := x.mounting[id][0], x.mounting[id][1]
 		if vol == nil || vol.owner == nil {
 			continue
 		}
@@ -199,6 +219,9 @@ func (cat *Catalog) rebuildVolumeUsers() {
 	}
 	for _, j := range x.jobs {
 		add(volumeUser{app: j.App, mounts: j.App.GroupMounts(), job: j})
+	}
+	for n, c := range x.claims {
+		users[GroupVolumeID(claimvolume.Group, c.Name)] = []volumeUser{claimUser(&x.claims[n])}
 	}
 	for id := range x.tracked {
 		if !slices.EqualFunc(users[id], x.users[id], volumeUser.equal) {

@@ -12,6 +12,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/egress"
 	"muster/node/agent"
+	"muster/node/agent/taskcgroup"
 	"muster/node/config"
 	"muster/node/feature"
 	"muster/node/volumes"
@@ -83,8 +84,15 @@ func (s *Server) openHostPath(path string, write bool) (*os.Root, error) {
 	return s.cfg.OpenHostDirectory(path, write)
 }
 
-// freezeContainer freezes or thaws a container. Its health checks do not count while it is frozen.
+// freezeContainer freezes or thaws a container, or a pod of Kubernetes. A frozen container's health checks do not count.
 func (s *Server) freezeContainer(id string, frozen bool) error {
+	if taskcgroup.IsCgroup(id) {
+		err := taskcgroup.Freeze(id, frozen)
+		if !frozen && errors.Is(err, isolate.ErrUnknownContainer) {
+			return nil
+		}
+		return err
+	}
 	if s.cfg.Control == nil {
 		return errors.New("this node cannot freeze containers: scale the service to 0 for the backup")
 	}

@@ -210,6 +210,8 @@ type Error struct {
 	Replaced  bool   `json:"replaced,omitempty"`  // a user has deleted or replaced the copy of an Install
 	InUse     bool   `json:"inUse,omitempty"`     // a task mounts what Merge or Arrange would change
 
+	Unreserved bool `json:"unreserved,omitempty"` // the copy of an Install belongs to a claim that has no reservation here
+
 	Volume string `json:"volume,omitempty"` // the ID of the volume that is Missing or Outdated, if known
 	Damage string `json:"damage,omitempty"` // see Result
 }

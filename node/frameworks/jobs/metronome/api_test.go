@@ -251,7 +251,7 @@ func TestRunParametersAreValidated(t *testing.T) {
 	f.expect("POST /v1/jobs/plain/runs", `{"parameters":{"A":"1"}}`, 422, "declares none")
 }
 
-func TestLimitedUserCannotDependOnJobsOfOtherGroups(t *testing.T) {
+func TestLimitedUserCannotDependOnUsersOfOtherGroups(t *testing.T) {
 	f := newFixture(t, nil)
 	job := func(id, after string) string {
 		return `{"id":"` + id + `","dependencies":[{"id":"` + after + `"}],` + asNobody + `}`

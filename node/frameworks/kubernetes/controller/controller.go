@@ -21,6 +21,7 @@ import (
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/kubernetes/tenancy"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
@@ -51,6 +52,9 @@ type Config struct {
 	Network   func() (m *netmap.Map, changed <-chan struct{})
 	// LacksDefaultLevel supplies that field of tenancy.Environment.
 	LacksDefaultLevel func() bool
+
+	// Volumes connects the claims to the volume catalog.
+	Volumes *placement.GroupVolumes
 
 	// RunsImage reports whether a machine of an architecture may start a node with an image. It must not block.
 	RunsImage func(image, architecture string) bool
@@ -151,6 +155,7 @@ func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, 
 		s.UseRevocableResources()
 	}
 	s.SetGroups(c.cfg.Directory, c.cfg.Ledger)
+	s.SetCatalog(c.cfg.Volumes, c.cfg.Term.UpgradeFinished)
 	s.SetImageCheck(c.cfg.RunsImage)
 	s.SetStoredAgents(func() (agents []*registry.Agent) {
 		c.cfg.Term.Read(func(state *registry.State) { agents = state.Agents() })
@@ -207,6 +212,7 @@ func (c *Controller) runUntilDeleted(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
+	defer c.cfg.Volumes.WatchClaims(c.runner.Wake)()
 	running.Go(func() { c.runner.Run(ctx, c.cfg.Term) })
 	running.Go(func() { c.maintainDefaults(ctx) })
 	running.Go(func() { c.policies.Run(ctx) })

@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/object"
-	"muster/node/frameworks/kubernetes/protocol"
 )
 
 type fields = kubeapi.Object
@@ -19,9 +18,6 @@ const (
 	nodes          = "/api/v1/nodes"
 	volumes        = "/api/v1/persistentvolumes"
 	storageClasses = "/apis/storage.k8s.io/v1/storageclasses"
-
-	// volumeFinalizer keeps a PersistentVolume until the scheduler has seen what must happen to its data.
-	volumeFinalizer = "muster/volume"
 )
 
 func pathOf(kind kubernetes.Kind, r object.Ref) string {
@@ -81,12 +77,7 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 	case kubernetes.CreateVolume:
 		return c.createVolume(ctx, e)
 	case kubernetes.DeleteVolume:
-		if err := c.api.Delete(ctx, volumes+"/"+e.Name, ifUID(e.UID)); err != nil {
-			return err
-		}
-		return c.api.Patch(ctx, volumes+"/"+e.Name, fields{"metadata": fields{
-			"uid": e.UID, "$deleteFromPrimitiveList/finalizers": []string{volumeFinalizer},
-		}})
+		return c.deleteVolume(ctx, e)
 	case kubernetes.RejectClaim:
 		return errors.Join(
 			c.warn(ctx, "PersistentVolumeClaim", e.Claim, "ProvisioningFailed", e.Reason),
@@ -96,7 +87,7 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 		if err != nil || total == nil {
 			return err
 		}
-		return c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { s.CheckVolume(e.Name, total) })
+		return c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { s.CheckVolume(e, total) })
 	case kubernetes.SearchVolume:
 		found, err := c.cfg.SearchVolume(ctx, e.Name)
 		if err != nil {
@@ -157,35 +148,4 @@ func (c *Controller) warn(ctx context.Context, kind string, r object.Ref, reason
 
 func reference(kind string, r object.Ref) fields {
 	return fields{"apiVersion": "v1", "kind": kind, "namespace": r.Namespace, "name": r.Name, "uid": r.UID}
-}
-
-func (c *Controller) createVolume(ctx context.Context, e kubernetes.CreateVolume) error {
-	claim := e.Claim.Spec
-	var class struct {
-		ReclaimPolicy string `json:"reclaimPolicy"`
-	}
-	err := c.api.Get(ctx, storageClasses+"/"+claim.StorageClassName, &class)
-	if kubeapi.HasCode(err, http.StatusNotFound) {
-		return c.warn(ctx, "PersistentVolumeClaim", e.Claim.Ref(), "ProvisioningFailed", errors.Unwrap(err).Error())
-	} else if err != nil {
-		return err
-	}
-	onNode := object.Requirement{Key: "kubernetes.io/hostname", Operator: "In", Values: []string{e.Node}}
-	return c.api.Create(ctx, volumes, fields{
-		"metadata": fields{
-			"name": e.Name, "finalizers": []string{volumeFinalizer},
-			"annotations": fields{"pv.kubernetes.io/provisioned-by": kubernetes.Provisioner},
-		},
-		"spec": fields{
-			"capacity":         fields{"storage": fmt.Sprint(claim.Resources.Requests.Storage.MiB(), "Mi")},
-			"accessModes":      claim.AccessModes,
-			"storageClassName": claim.StorageClassName,
-			"claimRef":         reference("PersistentVolumeClaim", e.Claim.Ref()),
-			"local":            fields{"path": protocol.VolumePath(e.Name)},
-			"nodeAffinity": fields{"required": fields{
-				"nodeSelectorTerms": []object.SelectorTerm{{Labels: []object.Requirement{onNode}}},
-			}},
-			"persistentVolumeReclaimPolicy": class.ReclaimPolicy,
-		},
-	})
 }

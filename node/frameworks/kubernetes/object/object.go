@@ -140,6 +140,9 @@ type Claim struct {
 type Volume struct {
 	Meta `json:"metadata"`
 	Spec struct {
+		AccessModes      []string `json:"accessModes"`
+		StorageClassName string   `json:"storageClassName"`
+
 		ReclaimPolicy string    `json:"persistentVolumeReclaimPolicy"`
 		ClaimRef      Ref       `json:"claimRef"`
 		HostPath      Directory `json:"hostPath"`
@@ -153,6 +156,21 @@ type Volume struct {
 	Status struct {
 		Phase string `json:"phase"`
 	} `json:"status"`
+
+	AllAnnotations map[string]string `json:"-"`
+}
+
+// UnmarshalJSON also decodes all annotations, which must survive when the object is replaced.
+func (v *Volume) UnmarshalJSON(data []byte) error {
+	type plain Volume
+	var extra struct {
+		Metadata struct{ Annotations map[string]string }
+	}
+	if err := json.Unmarshal(data, &extra); err != nil {
+		return err
+	}
+	v.AllAnnotations = extra.Metadata.Annotations
+	return json.Unmarshal(data, (*plain)(v))
 }
 
 // Directory is the source of a hostPath or local volume.

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -143,7 +144,7 @@ func (k *kube) apply(e kubernetes.Effect) {
 	case kubernetes.FindVolume:
 		for _, m := range k.w.machines {
 			if m.registered && m.id.GetValue() == e.Agent {
-				k.w.framework.CheckVolume(e.Name, m.total.Proto())
+				k.w.framework.CheckVolume(e, m.total.Proto())
 				k.w.framework.tick()
 			}
 		}
@@ -171,7 +172,8 @@ func (k *kube) change(e kubernetes.Effect) {
 		}
 	case kubernetes.DeletePod:
 		if p := k.pods.items[e.Pod.UID]; p != nil && e.Force {
-			if k.deletePod(p, 0); k.w.machine(p.Spec.NodeName).kubelet() != nil {
+			k.deletePod(p, 0)
+			if m := k.w.machine(p.Spec.NodeName); m.kubelet() != nil && !k.isLeftBehind(p, m) {
 				k.w.Fatalf("pod %s is deleted by force while its node runs", p.UID)
 			}
 		} else if p != nil {
@@ -201,7 +203,9 @@ func (k *kube) change(e kubernetes.Effect) {
 	case kubernetes.CreateVolume:
 		k.createVolume(e)
 	case kubernetes.DeleteVolume:
-		k.volumes.remove(e.Name)
+		if v := k.volumes.items[e.Name]; v != nil && v.UID == e.UID {
+			k.volumes.remove(e.Name)
+		}
 	case kubernetes.RejectClaim:
 		if c := k.claims.items[e.Claim.UID]; c != nil {
 			c.Annotations.SelectedNode, k.warnings[c.UID] = "", e.Reason
@@ -211,7 +215,7 @@ func (k *kube) change(e kubernetes.Effect) {
 }
 
 func (k *kube) createClaim(mib object.Quantity, accessMode string) *object.Claim {
-	name := fmt.Sprint("claim", k.w.next())
+	name := fmt.Sprintf("%08x-0000-4000-8000-000000000000", k.w.next())
 	c := &object.Claim{Meta: object.Meta{Namespace: "default", Name: name, UID: name}}
 	c.Annotations.Provisioner, c.Spec.StorageClassName = kubernetes.Provisioner, kubernetes.StorageClass
 	c.Spec.Resources.Requests.Storage, c.Spec.AccessModes = mib*(1<<20), []string{accessMode}
@@ -220,10 +224,20 @@ func (k *kube) createClaim(mib object.Quantity, accessMode string) *object.Claim
 }
 
 func (k *kube) createVolume(e kubernetes.CreateVolume) {
-	v := &object.Volume{Meta: object.Meta{Name: e.Name, UID: e.Name}}
+	if k.volumes.items[e.Name] != nil {
+		return
+	}
+	v := &object.Volume{Meta: object.Meta{Name: e.Name, UID: fmt.Sprint(k.w.next())}}
 	v.Annotations.ProvisionedBy, v.Spec.ReclaimPolicy, v.Status.Phase = kubernetes.Provisioner, "Delete", "Bound"
-	v.Spec.ClaimRef = e.Claim.Ref()
+	v.Spec.ClaimRef = e.Claim
+	onNode := object.Requirement{Key: "kubernetes.io/hostname", Operator: "In", Values: []string{e.Node}}
+	v.Spec.NodeAffinity.Required.Terms = []object.SelectorTerm{{Labels: []object.Requirement{onNode}}}
+	v.Spec.ReclaimPolicy = cmp.Or(e.Settings.ReclaimPolicy, v.Spec.ReclaimPolicy)
+	v.AllAnnotations = e.Settings.Annotations
 	k.volumes.put(v.Name, v)
+	if k.volumeNodes[v.Name] != "" {
+		k.queue.retryAll()
+	}
 	k.volumeNodes[v.Name] = e.Node
 	if c := k.claims.items[e.Claim.UID]; c != nil {
 		c.Spec.VolumeName = v.Name

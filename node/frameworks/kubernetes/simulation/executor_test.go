@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/kubernetes/protocol"
-	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -46,11 +45,10 @@ func (m *machine) launch(info *mesos.TaskInfo) {
 		m.executors[id] = &executor{m: m, info: info.Executor, config: decode[protocol.NodeConfig](info.Executor.Data)}
 	}
 	t := &task{Task: decode[protocol.Task](info.Data), executor: m.executors[id], info: info}
-	if t.Volume != "" {
-		expect(m.w, "generation of a launch", must(generation.OfTask(info)), generation.First)
-	}
 	switch m.tasks = append(m.tasks, t); {
 	case !m.total.Contains(resource.Of(info.Resources...).NonRevocable().Unallocate()):
+		t.enter(mesos.TaskState_TASK_DROPPED)
+	case t.Volume != "" && !m.mayMount(t):
 		t.enter(mesos.TaskState_TASK_DROPPED)
 	case t.isNode():
 		m.w.kube.nodeStarts++

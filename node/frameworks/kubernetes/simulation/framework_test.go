@@ -33,6 +33,7 @@ func newFramework(w *world) *framework {
 	f := &framework{Scheduler: must(kubernetes.New(w.cluster, store, seed, entries)), w: w}
 	f.SetStoredAgents(w.registry.Agents)
 	f.SetGroups(func() tenant.Directory { return tenant.NewDirectory(w.groups, nil) }, w.ledger)
+	f.SetCatalog(w.catalog.exchange, func() bool { return !w.upgrading })
 	f.UseRevocableResources()
 	if id := string(entries[frameworkKey]); id != "" {
 		f.id = &mesos.FrameworkID{Value: &id}

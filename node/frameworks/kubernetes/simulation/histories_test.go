@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/kubernetes/object"
 	"muster/node/frameworks/kubernetes/spec"
 
+	"muster/node/frameworks/storage"
 	"muster/offers/mesos"
 )
 
@@ -47,7 +48,7 @@ func pick[T any](w *world, list []T) (element T) {
 
 func (w *world) disturb() {
 	k, m, d := w.kube, pick(w, w.machines), pick(w, w.kube.deployments)
-	action := w.random.IntN(19)
+	action := w.random.IntN(22)
 	w.logf("action %d on %s or %s", action, m.name, d.prefix)
 	switch action {
 	case 0, 1, 2:
@@ -86,6 +87,12 @@ func (w *world) disturb() {
 	case 18:
 		if p := pick(w, k.deployments[2].pods()); p != nil {
 			k.resize(p, pick(w, []object.Quantity{0.2, 0.4, 0.6, 5}))
+		}
+	case 19, 20, 21:
+		if v := pick(w, sorted(k.volumes.items)); v != nil {
+			kind := pick(w, []string{storage.Relocation, storage.Relocation, storage.Restore})
+			_, err := w.request(v.Name, storage.MoveRequest{Kind: kind, Agent: m.id.GetValue()})
+			w.logf("%s of %s: %v", kind, v.Name, err)
 		}
 	}
 }

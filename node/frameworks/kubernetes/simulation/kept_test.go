@@ -13,9 +13,10 @@ import (
 )
 
 // checkDeletion is the invariant that muster deletes no pod that Kubernetes would keep. A pod on a running node may be
-// deleted only if its task was killed, if it got no resources on that node, or for a pod of higher priority.
+// deleted only if its task was killed, if it got no resources on that node, for a pod of higher priority, or because a
+// user has requested another copy for one of its claims.
 func (k *kube) checkDeletion(p *object.Pod, reason string) {
-	if p.Spec.NodeName == "" || p.Terminating() || k.killed[p.UID] {
+	if p.Spec.NodeName == "" || p.Terminating() || k.killed[p.UID] || (k.usesRequestedVolume(p) && len(p.OwnerReferences) > 0) {
 		return
 	}
 	if node := k.w.machine(p.Spec.NodeName).kubelet(); node == nil || k.admitted[p.UID] != node {

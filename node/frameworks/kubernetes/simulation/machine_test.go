@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/offers"
-	"muster/offers/extension/generation"
 	"muster/offers/extension/privilege"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -20,6 +19,7 @@ type machine struct {
 	name  string
 	id    *mesos.AgentID
 	total resource.Set
+	disk
 
 	link        offers.Link
 	registered  bool
@@ -35,7 +35,7 @@ type machine struct {
 
 func newMachine(w *world, name string) *machine {
 	total := must(resource.Parse("cpus:4;mem:8192;disk:1000"))
-	return &machine{w: w, name: name, total: total, executors: map[string]*executor{}}
+	return &machine{w: w, name: name, total: total, disk: newDisk(), executors: map[string]*executor{}}
 }
 
 func (m *machine) step() {
@@ -50,6 +50,7 @@ func (m *machine) step() {
 	for _, t := range m.tasks {
 		t.step()
 	}
+	m.runPods()
 }
 
 func (m *machine) partition() {
@@ -177,16 +178,12 @@ func (m *machine) apply(op *protocol.ApplyOperation) {
 	for i := range conversions {
 		conversions[i] = conversions[i].Unallocate()
 	}
-	if total, err := m.total.Apply(conversions...); err == nil {
+	isRejected := slices.ContainsFunc(op.GetInfo().GetDestroy().GetVolumes(), func(r *mesos.Resource) bool {
+		return !m.mayDestroy(r)
+	})
+	if total, err := m.total.Apply(conversions...); err == nil && !isRejected {
 		m.total, state = total, mesos.OperationState_OPERATION_FINISHED
-	}
-	m.w.volumesCreated += len(op.GetInfo().GetCreate().GetVolumes())
-	for _, r := range op.GetInfo().GetDestroy().GetVolumes() {
-		expect(m.w, "generation of a DESTROY", must(generation.OfDestroyed(r)), generation.First)
-		v := m.w.kube.volumes.items[r.GetDisk().GetPersistence().GetId()]
-		if v != nil && v.Status.Phase == "Bound" && !m.w.cluster.Deleting {
-			m.w.Fatalf("the bound volume %s is destroyed", v.Name)
-		}
+		m.applyToDisk(op.GetInfo())
 	}
 	o := &mesos.Operation{
 		FrameworkId: op.GetFrameworkId(), AgentId: m.id, Info: op.GetInfo(), Uuid: &mesos.UUID{Value: op.OperationUuid},

@@ -234,6 +234,7 @@ func TestMachineWithANewerAgentIDThanASnapshotKeepsItsNode(t *testing.T) {
 					m.partitioned = false
 				}
 				w.advance(2 * time.Minute)
+				expect(w, "the volume is mounted", m.mountsVolume(claim.Spec.VolumeName), true)
 				w.declareGone(oldID)
 				expect(w, "Node", w.kube.nodes.items[m.name], n)
 				expect(w, "additional Nodes", len(w.kube.nodes.items) > count, false)

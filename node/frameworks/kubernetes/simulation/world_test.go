@@ -49,17 +49,27 @@ type world struct {
 	cluster   spec.Cluster
 	framework *framework
 	kube      *kube
+	catalog   *catalog
+	upgrading bool // muster's upgrade has not been finished
 
 	groups tenant.Groups
 	ledger *tenant.Ledger // of the current leader
 
-	volumesCreated int
+	volumesCreated int // apart from vacant ones
+	rejections     int // of launches and releases of volumes, by agents
+
+	// These have the names of volumes as keys.
+	written   map[string]int  // the last write
+	found     map[string]int  // the data that a pod has mounted last
+	requested map[string]bool // a user has started a move or a restore
+	reverted  map[string]bool // a user has chosen an earlier copy
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
 		T: t, random: rand.New(rand.NewPCG(seed, 0)), now: epoch, registry: registry.NewState(),
 		cluster: spec.Cluster{Name: "test", Role: role, NodeImage: "node:1", NodeIdleSeconds: 30},
+		written: map[string]int{}, found: map[string]int{}, reverted: map[string]bool{}, requested: map[string]bool{},
 	}
 	w.kube = newKube(w)
 	for i := range 3 {
@@ -113,6 +123,7 @@ func (w *world) elect() {
 		m.link, m.registered = 0, false
 	}
 	w.ledger = tenant.NewLedger(new(sync.Mutex))
+	w.catalog = newCatalog(w)
 	w.framework = newFramework(w)
 	w.kube.disconnect()
 }
@@ -187,6 +198,7 @@ func (w *world) advance(d time.Duration) {
 		}
 		w.reportMachines()
 		w.kube.step()
+		w.catalog.step()
 		w.settle()
 	}
 }
@@ -214,10 +226,19 @@ func (w *world) operate(c *master.Call) {
 	w.settle()
 }
 
-func (w *world) limitCPUs(limit float64) {
+func (w *world) check(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) limitCPUs(limit float64) { w.limit("cpus", limit) }
+
+func (w *world) limit(name string, limit float64) {
 	w.operate(&master.Call{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: &master.Call_UpdateQuota{
 		Force:        new(true),
-		QuotaConfigs: []*quota.QuotaConfig{{Role: new(role), Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: &limit}}}},
+		QuotaConfigs: []*quota.QuotaConfig{{Role: new(role), Limits: map[string]*mesos.Value_Scalar{name: {Value: &limit}}}},
 	}})
 }
 

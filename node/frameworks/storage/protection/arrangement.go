@@ -40,6 +40,7 @@ type ArrangementReport struct {
 	Replaced   bool // a user has deleted it, or has put other data in its place
 	Superseded bool // the node uses a copy with a higher generation
 	InUse      bool // a task has the copy, or the one in its place
+	Unreserved bool // the copy belongs to a claim, which has no reservation on the node
 
 	// These describe the last pass of a copy that has been taken out of the trash, if no task has used it.
 	Time    time.Time

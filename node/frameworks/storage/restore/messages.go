@@ -3,19 +3,32 @@ package restore
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"muster/node/frameworks/storage"
 	"muster/node/volumes/backups"
 )
 
-// stopCommands returns the quoted commands that stop some services. They do not wait, because a node may be down.
-func stopCommands(ids []string) string {
+// describeWriters names the writers of Omission.AtRisk.
+func describeWriters(ids []string) string {
+	if slices.ContainsFunc(ids, storage.IsClaimVolume) {
+		return "its pods"
+	}
+	return strings.Join(ids, " and ")
+}
+
+// stopAdvice returns a sentence with the commands that stop some writers. They do not wait, because a node may be down.
+// It returns "" for pods, because the catalog does not know whether they would start.
+func stopAdvice(purpose string, ids []string) string {
+	if slices.ContainsFunc(ids, storage.IsClaimVolume) {
+		return ""
+	}
 	var commands []string
 	for _, id := range ids {
 		commands = append(commands, "`muster service scale "+id+" 0 --wait=false`")
 	}
-	return strings.Join(commands, " and ")
+	return fmt.Sprintf("To %s, first run %s. ", purpose, strings.Join(commands, " and "))
 }
 
 // errIncompleteArchive rejects a restore. unread means that the client has not sent the archive's manifest.
@@ -26,17 +39,17 @@ func errIncompleteArchive(service string, o storage.Omission, unread bool) error
 	}
 	return invalid("/from", "the archive of %s %[5]s, so %[2]s would start on it with the current data of %s, "+
 		"which can corrupt a database. Nothing was changed. To restore all volumes from one instant, name a backup that "+
-		"`muster volume show %[1]s` lists. To restore them from separate archives, first run %[4]s. To restore only this "+
-		"one, add --single-volume", service, strings.Join(o.AtRisk, " and "), strings.Join(o.Volumes, ", "),
-		stopCommands(o.AtRisk), cause)
+		"`muster volume show %[1]s` lists. %[4]sTo restore only this one, add --single-volume", service,
+		describeWriters(o.AtRisk), strings.Join(o.Volumes, ", "),
+		stopAdvice("restore them from separate archives", o.AtRisk), cause)
 }
 
 // errUnmatchedCopy rejects an attachment.
 func errUnmatchedCopy(id string, o storage.Omission) error {
 	return invalid("/groupVolumes", "no copy of %s is known to be from the same instant as %s, so %s would "+
-		"start on data from different times, which can corrupt a database. To recover each volume by itself, first "+
-		"run %s. To recover only this one, add --single-volume", strings.Join(o.Volumes, ", "), storage.CopyID(id),
-		strings.Join(o.AtRisk, " and "), stopCommands(o.AtRisk))
+		"start on data from different times, which can corrupt a database. %sTo recover only this one, add "+
+		"--single-volume", strings.Join(o.Volumes, ", "), storage.CopyID(id), describeWriters(o.AtRisk),
+		stopAdvice("recover each volume by itself", o.AtRisk))
 }
 
 // DescribeOmission returns the warning for a restore that leaves some volumes of a writer as they are, or "".

@@ -32,6 +32,7 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 		report.Error, report.Missing = failure.Message, failure.Missing
 		report.Replaced, report.Superseded = failure.Replaced, failure.Outdated
 		report.InUse = failure.InUse
+		report.Unreserved = failure.Unreserved
 	} else if err != nil {
 		report.Error = err.Error()
 	}
