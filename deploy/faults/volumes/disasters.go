@@ -83,10 +83,13 @@ func (t *trial) prepareLoss(ctx context.Context, i instance) (oracle.Data, error
 	return scheduled, err
 }
 
+// snapshotKey is the file with the key of all snapshots.
+const snapshotKey = "snapshot.key"
+
 func (t *trial) saveSnapshot(ctx context.Context) error {
 	file := t.path(fmt.Sprintf("%d.snapshot", len(t.snapshots)))
 	t.snapshots = append(t.snapshots, file)
-	return t.insist(ctx, "cluster snapshot save %s --unencrypted", file)
+	return t.insist(ctx, "cluster snapshot save %s --key %s", file, t.path(snapshotKey))
 }
 
 // restoreAnySnapshot moves an instance, and then restores any snapshot from before the move.
@@ -113,7 +116,8 @@ func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
 		return err
 	}
 	t.console.daemon.Kill()
-	if _, err := t.command(ctx, "cluster snapshot restore %s --confirm muster", file); err != nil {
+	const restoreCommand = "cluster snapshot restore %s --key %s --confirm muster"
+	if _, err := t.command(ctx, restoreCommand, file, t.path(snapshotKey)); err != nil {
 		return err
 	}
 	if err := errors.Join(t.console.daemon.Start(), testbed.Pause(ctx, t.linger)); err != nil {

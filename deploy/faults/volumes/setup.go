@@ -115,7 +115,8 @@ func (t *trial) runServices(ctx context.Context, fields ...string) error {
 	if err := os.WriteFile(t.path("services.yaml"), text, 0o644); err != nil {
 		return err
 	}
-	return t.insist(ctx, "service run %s", t.path("services.yaml"))
+	// The last release does not know backup.unencrypted, and needs no such field.
+	return t.insist(ctx, "service run --allow-unknown-fields %s", t.path("services.yaml"))
 }
 
 // deploy creates the cluster and starts the writers.
@@ -131,6 +132,9 @@ func (t *trial) deploy(ctx context.Context) error {
 		return err
 	}
 	if err := t.insist(ctx, "secret set s3 --from-file %s", t.path("s3.env")); err != nil {
+		return err
+	}
+	if err := t.insist(ctx, "cluster snapshot key %s", t.path(snapshotKey)); err != nil {
 		return err
 	}
 	if err := t.deployCompose(ctx); err != nil {
