@@ -113,8 +113,11 @@ func (w *world) resolve(now time.Time, d recovery.Difference, confirm bool) {
 		}
 	case recovery.Conflict, recovery.MissingVolume, recovery.UnknownService, storage.Revert:
 		w.recordConsent(d.Kind != storage.Revert, nil) // the report shows each copy, and the user decides about each
-		if slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), namesGroupVolume) {
-			w.forkGroupVolumes()
+		for _, v := range w.scheduler().Storage().Volumes(nil) {
+			if namesGroupVolume(v) {
+				w.forkGroupVolumes()
+				w.oracle.rewound[v.Service] = true
+			}
 		}
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
 			w.waiveIndex(id, -1)
