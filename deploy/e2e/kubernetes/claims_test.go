@@ -110,6 +110,8 @@ func (k kubernetesTest) checkClaimRecovery() {
 	k.run(k.Muster, "volume", "backup", name, filepath.Join(k.t.TempDir(), "pass.tar.zst")) // it begins with a pass
 	k.check(k.CutPower(failed))
 	k.awaitOutput("continues on", k.Muster, "volume", "recover", name)
+	// If the controller manager ran there too, its replacement starts only now.
+	k.awaitOutput("node "+failed.Name+" is unreachable", k.Muster, "kubernetes", "show")
 	k.awaitNote("copied")
 
 	k.check(failed.Daemon.Start())
