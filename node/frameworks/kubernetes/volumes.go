@@ -191,6 +191,7 @@ func (s *Scheduler) provision(c *object.Claim) {
 	}
 	if problem != "" && s.attempt("reject claim", c.UID) {
 		s.emit(RejectClaim{c.Ref(), problem})
+		s.forget("provisioning", c.UID) // kube-scheduler may select a node again before the next pass
 	}
 }
 
