@@ -211,7 +211,10 @@ func (vol *Volume) supersedes(e evidence, holder *Copy) bool {
 		// Its task proves the index. Only the generations of an undisputed holder with a history can contradict that.
 		return isNewer || holder.trust != reported || e.history == "" || h.history == ""
 	}
-	return isNewer && vol.areRelated(e, h)
+
+	// A reservation that was never reported has no history to compare. The label of its rival's last task names the index.
+	isAbsent := holder.trust == unreported && !vol.isDirectory
+	return isNewer && (isAbsent || vol.areRelated(e, h))
 }
 
 // adoptCopy makes a disputed copy the live one, without disturbing its tasks.

@@ -55,3 +55,13 @@ func TestIdleReservationWithoutAHistoryIsNotAdopted(t *testing.T) {
 		t.Errorf("got the ruling %d, want a user's decision", got)
 	}
 }
+
+func TestIdleReservationReplacesOneWhoseNodeIsGone(t *testing.T) {
+	for generation, want := range map[uint64]ruling{1: askUser, 3: adopt} {
+		vol := newRecoveredService()
+		addLiveSighting(vol, 0, recovery.Sighting{Verdict: recovery.Unreported})
+		if got, _ := vol.judge(addClaim(vol, recovery.Sighting{Generation: generation, History: "h"})); got != want {
+			t.Errorf("generation %d: got the ruling %d, want %d", generation, got, want)
+		}
+	}
+}
