@@ -149,7 +149,7 @@ faults-standby: muster
 # The built-in schedulers under 100,000 random histories, in about 40 minutes: make simulate SIMULATE='-histories 5000'.
 KUBERNETES_HISTORIES ?= 2000
 simulate:
-	$(CHECK_TEST) -timeout 0 -v ./node/frameworks/simulation -run Histories -histories 100000 $(SIMULATE)
+	$(CHECK_TEST) -timeout 0 -v ./node/frameworks/simulation -run Histories -histories 100000 -volume-histories 22400 $(SIMULATE)
 	$(CHECK_TEST) -timeout 0 ./node/frameworks/kubernetes/simulation -run RandomHistories -histories $(KUBERNETES_HISTORIES)
 
 # Runs Kafka or Hadoop as services while killing them: make faults-data RUN=Kafka FAULT_DURATION=10m FAULT_SEED=7.

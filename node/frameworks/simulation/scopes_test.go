@@ -53,13 +53,20 @@ var volumeHistories = []struct {
 	{"Instant", generateAttachments},
 }
 
-// TestScopeHistories runs every kind of volume history for every scope.
+// TestScopeHistories runs every kind of volume history for every scope. Each seed belongs to one such pair.
 func TestScopeHistories(t *testing.T) {
 	t.Parallel()
-	for _, kind := range volumeHistories {
-		for _, s := range scopes {
+	pairs := uint64(len(volumeHistories) * len(scopes))
+	seeds := make([][]uint64, pairs)
+	for _, seed := range seedRange(*scoped) {
+		pair := (seed + seed/pairs) % pairs // the lowest bits select the settings, so they must vary within a pair
+		seeds[pair] = append(seeds[pair], seed)
+	}
+
+	for k, kind := range volumeHistories {
+		for n, s := range scopes {
 			t.Run(kind.name+"/"+s.name, func(t *testing.T) {
-				playHistories(t, max(*histories/250, 1), func(seed uint64) scenario { return s.apply(kind.generate(seed)) })
+				playEachSeed(t, seeds[k*len(scopes)+n], func(seed uint64) scenario { return s.apply(kind.generate(seed)) })
 			})
 		}
 	}

@@ -21,6 +21,7 @@ import (
 
 var (
 	histories = flag.Int("histories", 500, "number of random histories")
+	scoped    = flag.Int("volume-histories", 112, "number of histories in TestScopeHistories, over all kinds and scopes")
 	firstSeed = flag.Uint64("first-seed", 0, "seed of the first history")
 	length    = flag.Int("length", 9, "a history has 3 moves, and a random number below this of further ones")
 	keepGoing = flag.Int("keep-going", 0, "do not stop at a failure, and shrink this many failures of each kind (-1: none)")
@@ -48,10 +49,21 @@ func TestStandbyHistories(t *testing.T) { playHistories(t, *histories/10, genera
 func TestProjectHistories(t *testing.T) { playHistories(t, *histories/10, generateProject) }
 
 func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
+	playEachSeed(t, seedRange(count), generate)
+}
+
+func seedRange(count int) (seeds []uint64) {
+	for i := range uint64(count) {
+		seeds = append(seeds, *firstSeed+i)
+	}
+	return seeds
+}
+
+func playEachSeed(t *testing.T, seeds []uint64, generate func(uint64) scenario) {
 	t.Parallel()
 	counts := map[string]int{}
-	for i := range uint64(count) {
-		sc := history(generate, *firstSeed+i)
+	for _, seed := range seeds {
+		sc := history(generate, seed)
 		found := playAndRecord(t, sc)
 		if found == nil {
 			continue
@@ -65,7 +77,7 @@ func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 			return
 		}
 	}
-	t.Logf("ran %d simulations, starting at seed %d", count, *firstSeed)
+	t.Logf("ran %d simulations, starting at seed %d", len(seeds), *firstSeed)
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories: %s", counts[kind], kind)
 	}
