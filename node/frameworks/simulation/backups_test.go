@@ -170,8 +170,8 @@ func (w *world) isReferenced(name string) bool {
 	return slices.ContainsFunc(w.archives, func(a archive) bool { return a.Archive == name })
 }
 
-// deleteArchive checks that another backup has the archive's last write. After a user has returned to older data, it need
-// only have the first. A file stays as long as another part refers to it.
+// deleteArchive checks that another backup has the archive's last write. If a user has returned to older data since,
+// it need only have the first. A file stays as long as another part refers to it.
 func (w *world) deleteArchive(b backups.Backup) {
 	name := b.Name()
 	if w.isReferenced(name) {
@@ -185,7 +185,7 @@ func (w *world) deleteArchive(b backups.Backup) {
 	}
 
 	needed := content[len(content)-1]
-	if w.oracle.rewound[b.Service] {
+	if needed < w.oracle.rewound[b.Service] {
 		needed = content[0]
 	}
 	if !slices.ContainsFunc(w.archives, func(a archive) bool { return slices.Contains(a.content, needed) }) {

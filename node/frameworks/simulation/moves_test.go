@@ -108,14 +108,14 @@ func (w *world) switchData(m storage.Move, known *moveModel) {
 	if storage.GroupVolumePath(m.Service) != "" {
 		if m.Kind != storage.Relocation {
 			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID), known.secondary.Host)
-			w.oracle.rewound[m.Service] = true
+			w.oracle.rewound[m.Service] = w.nextSerial()
 		}
 		return
 	}
 	if w.oracle != nil {
 		if m.Kind != storage.Relocation {
 			w.waiveIndex(m.Service, m.Index)
-			w.oracle.rewound[m.Service] = true
+			w.oracle.rewound[m.Service] = w.nextSerial()
 		} else if l := w.oracle.lines[slot{m.Service, strconv.Itoa(m.Index), "data"}]; l != nil {
 			l.machine = w.peers[known.secondary.Agent]
 		}

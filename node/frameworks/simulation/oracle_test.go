@@ -16,10 +16,10 @@ import (
 // have asked for. It does not use lineages or generations, which are what it tests.
 type oracle struct {
 	lines     map[slot]*line
-	deletable map[string]bool // instances whose volumes a user has deleted by name since the last recovery
-	rewound   map[string]bool // services that a user may have returned to older data
-	forced    map[string]bool // moves for which a user has accepted a damaged copy
-	restored  bool            // the state has been recovered
+	deletable map[string]bool   // instances whose volumes a user has deleted by name since the last recovery
+	rewound   map[string]uint64 // when a user may last have returned each service to older data
+	forced    map[string]bool   // moves for which a user has accepted a damaged copy
+	restored  bool              // the state has been recovered
 	instants
 }
 
@@ -35,7 +35,8 @@ type line struct {
 
 func newOracle() *oracle {
 	return &oracle{
-		lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]bool{}, forced: map[string]bool{},
+		lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]uint64{},
+		forced:   map[string]bool{},
 		instants: instants{transactions: map[uint64]transaction{}, consents: map[string]*consent{}},
 	}
 }
@@ -207,7 +208,10 @@ func (w *world) markForks() {
 // fork allows a slot to continue with other data once. The writes of all later processes are checked again.
 func (w *world) fork(s slot) {
 	l := w.oracle.line(s)
-	l.waived, l.hidden, l.forked, w.oracle.rewound[s.service] = w.nextSerial(), false, true, true
+	l.waived = w.nextSerial()
+	l.hidden = false
+	l.forked = true
+	w.oracle.rewound[s.service] = l.waived
 }
 
 // forkIfHidden is called when a task is launched.

@@ -116,12 +116,12 @@ func (w *world) resolve(now time.Time, d recovery.Difference, confirm bool) {
 		for _, v := range w.scheduler().Storage().Volumes(nil) {
 			if namesGroupVolume(v) {
 				w.forkGroupVolumes()
-				w.oracle.rewound[v.Service] = true
+				w.oracle.rewound[v.Service] = w.nextSerial()
 			}
 		}
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
 			w.waiveIndex(id, -1)
-			w.oracle.rewound[id] = true
+			w.oracle.rewound[id] = w.nextSerial()
 		}
 	}
 	_, err := w.scheduler().ResolveDifference(now, d.ID, confirm, w.machines())

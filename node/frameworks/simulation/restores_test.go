@@ -290,7 +290,7 @@ func (w *world) attachInPlace(now time.Time, v storage.VolumeSet, r restore.Atta
 			w.forkGroupVolumes()
 		}
 		w.waiveIndex(p.Service, -1)
-		w.oracle.rewound[p.Service] = true
+		w.oracle.rewound[p.Service] = w.nextSerial()
 	}
 	// A spare has the data of another index, so it shares no instant with the volumes that it is attached to.
 	w.recordConsent(r.SingleVolume || v.State == storage.Spare, plan.Warnings)
