@@ -26,12 +26,13 @@ type groupDisk struct {
 
 // groupLine follows the data of one group volume.
 type groupLine struct {
-	head    uint64 // the last acknowledged write
-	machine string // the peer ID of the node that has made it
-	waived  uint64 // the processes launched before this have been given up
-	free    bool   // the next process may find any data
-	forked  bool   // the data has two branches, between which only a user can choose
-	hidden  bool   // the recovered leader does not wait for the machine, which has not registered yet
+	head     uint64 // the last acknowledged write
+	machine  string // the peer ID of the node that has made it
+	waived   uint64 // the processes launched before this have been given up
+	free     bool   // the next process may find any data
+	forked   bool   // the data has two branches, between which only a user can choose
+	hidden   bool   // the recovered leader does not wait for the machine, which has not registered yet
+	bypassed bool   // a process has started without the hidden data, and a later recovery may find either branch
 
 	splitSince time.Time // see checkSplits
 	splitTerm  uint64
@@ -94,7 +95,11 @@ func (w *world) mountGroupVolumes(p *process) bool {
 			disk.installed[key] = &volume{generation: generation.First, lineage: w.newLineage()}
 		}
 		l, content := w.groupLine(key, p.node.name), disk.installed[key].content
-		l.forked = l.forked || l.hidden
+		if l.hidden && p.node.peer() != l.machine {
+			l.hidden = false
+			l.bypassed = true
+			l.free = true
+		}
 		if p.serial < l.waived || l.forked {
 			continue
 		}

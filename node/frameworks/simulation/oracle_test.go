@@ -203,6 +203,14 @@ func (w *world) markForks() {
 			w.fork(s)
 		}
 	}
+
+	now := w.nextSerial()
+	for _, l := range w.groupLines {
+		if l.bypassed {
+			l.free = true
+			l.waived = now
+		}
+	}
 }
 
 // fork allows a slot to continue with other data once. The writes of all later processes are checked again.
