@@ -107,7 +107,7 @@ func (w *world) resolve(now time.Time, d recovery.Difference, confirm bool) {
 	case recovery.HeldDeletion:
 		w.allowDeletion(func(v storage.VolumeSet) bool { return confirm && named(v.Service) })
 	case recovery.AwaitedNode:
-		w.hideUnreportedGroupVolumes()
+		w.hideUnreportedGroupVolumes(d)
 		for _, l := range w.oracle.lines {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}

@@ -50,7 +50,9 @@ func (w *world) restoreImage(step) {
 			l.hidden = l.hidden || (w.rewinds.restored.Equal(restored) && w.rewinds.ahead[l.machine])
 		}
 		for _, l := range w.groupLines {
-			l.hidden = l.hidden || (w.rewinds.restored.Equal(restored) && w.rewinds.ahead[l.machine])
+			if w.rewinds.restored.Equal(restored) && w.rewinds.ahead[l.machine] {
+				w.hideIfUnrecorded(l)
+			}
 		}
 	})
 }

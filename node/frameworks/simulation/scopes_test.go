@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
 	"muster/offers/registry"
@@ -197,20 +198,36 @@ func (w *world) waiveUnknownGroupVolumes() {
 			return a.GetPeerId() == l.machine && a.GetStatus() != registry.Agent_GONE
 		}
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.peer() == l.machine })
-		isRecorded := slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
-			return v.GroupVolume != "" && v.Index >= 0 && w.peers[v.Agent] == l.machine &&
-				w.groupLines[w.groupLineKey(keyOf(v.Volumes[0].ID), v.Host)] == l
-		})
-		if l.head != 0 && !isRecorded && (!exists || !slices.ContainsFunc(w.registry.Agents(), isKnown)) {
-			l.hidden = true
+		if !exists || !slices.ContainsFunc(w.registry.Agents(), isKnown) {
+			w.hideIfUnrecorded(l)
 		}
 	}
 }
 
-// hideUnreportedGroupVolumes records that a user continues without the nodes that have not reported since a recovery.
-func (w *world) hideUnreportedGroupVolumes() {
-	for _, l := range w.groupLines {
-		l.hidden = l.hidden || (l.head != 0 && w.reported[l.machine] == nil)
+// hideIfUnrecorded is called when the leader stops waiting for a line's machine. A recorded volume must still wait.
+func (w *world) hideIfUnrecorded(l *groupLine) {
+	if l.head != 0 && !w.isRecorded(l) {
+		l.hidden = true
+	}
+}
+
+// isRecorded reports whether the state has a live copy of a group volume on the machine with its last write.
+func (w *world) isRecorded(l *groupLine) bool {
+	return slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
+		return v.GroupVolume != "" && v.Index >= 0 && w.peers[v.Agent] == l.machine &&
+			w.groupLines[w.groupLineKey(keyOf(v.Volumes[0].ID), v.Host)] == l
+	})
+}
+
+// hideUnreportedGroupVolumes records that a user continues without the node that a difference names.
+func (w *world) hideUnreportedGroupVolumes(d recovery.Difference) {
+	for agent, peer := range w.peers {
+		isNamed := d.ID == recovery.DifferenceID(d.Kind, peer) || d.ID == recovery.DifferenceID(d.Kind, agent)
+		for _, l := range w.groupLines {
+			if isNamed && l.machine == peer && w.reported[peer] == nil {
+				w.hideIfUnrecorded(l)
+			}
+		}
 	}
 }
 
