@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/storage"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -60,6 +61,18 @@ func (w *world) recordUnprovenVolumes(n *node) {
 
 // trustWorkers records that a user has chosen among the volumes, which may be those of a worker.
 func (w *world) trustWorkers() { clear(w.unproven) }
+
+// trustCopies is like trustWorkers, for the copies that an attachment names.
+func (w *world) trustCopies(named string, parts []storage.RestorePart) {
+	for _, n := range w.nodes {
+		for id, v := range n.volumes {
+			isPart := func(p storage.RestorePart) bool { return p.Copy == v.instance }
+			if v.instance == named || slices.ContainsFunc(parts, isPart) {
+				delete(w.unproven, id)
+			}
+		}
+	}
+}
 
 // checkProvenVolumes checks that a worker cannot give a service data of its own choice.
 func (w *world) checkProvenVolumes(a *attempt) {

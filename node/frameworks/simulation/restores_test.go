@@ -267,7 +267,7 @@ func (w *world) attachCopy(now time.Time, v storage.VolumeSet, r restore.AttachR
 	if err := w.startFromCopy(now, plan.Move); err != nil {
 		return err
 	}
-	w.trustWorkers()
+	w.trustCopies(v.Instance, plan.Move.Parts)
 	w.recordConsent(r.SingleVolume, plan.Warnings)
 	return nil
 }
@@ -284,7 +284,7 @@ func (w *world) attachInPlace(now time.Time, v storage.VolumeSet, r restore.Atta
 		return plan, err
 	}
 
-	w.trustWorkers()
+	w.trustCopies(v.Instance, plan.InPlace)
 	for _, p := range plan.InPlace {
 		if storage.GroupVolumePath(p.Service) != "" {
 			w.forkGroupVolumes()
