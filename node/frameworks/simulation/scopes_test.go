@@ -231,14 +231,14 @@ func (w *world) hideUnreportedGroupVolumes(d recovery.Difference) {
 	}
 }
 
-// waiveDispensableCopy records that the node of a group volume is gone, which gives up its data unless a writer waits
-// for it.
+// waiveDispensableCopy records that the node of a group volume is gone. That gives up its data if it has users, and none
+// of them waits for it.
 func (w *world) waiveDispensableCopy(v storage.VolumeSet) {
 	waits := func(user string) bool {
 		a := w.scheduler().App(user)
 		return a != nil && !w.mayStartEmpty(a, v.Agent)
 	}
-	if v.GroupVolume != "" && v.Index >= 0 && !v.Shared && !slices.ContainsFunc(v.Users, waits) {
+	if v.GroupVolume != "" && v.Index >= 0 && !v.Shared && len(v.Users) > 0 && !slices.ContainsFunc(v.Users, waits) {
 		w.waiveGroupVolume(keyOf(v.Volumes[0].ID), v.Host)
 	}
 }
