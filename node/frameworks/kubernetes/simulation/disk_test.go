@@ -152,6 +152,9 @@ func (m *machine) mayMount(t *task) bool {
 		m.w.rejections++
 		return false
 	}
+	if expected != max(d.generation, generation.First) {
+		m.w.Fatalf("the launch of %s expects the generation %d, but its copy has %d", t.Volume, expected, d.generation)
+	}
 	d.generation = expected
 	return true
 }

@@ -16,7 +16,10 @@ import (
 // deleted only if its task was killed, if it got no resources on that node, for a pod of higher priority, or because a
 // user has requested another copy for one of its claims.
 func (k *kube) checkDeletion(p *object.Pod, reason string) {
-	if p.Spec.NodeName == "" || p.Terminating() || k.killed[p.UID] || (k.usesRequestedVolume(p) && len(p.OwnerReferences) > 0) {
+	if p.Spec.NodeName == "" || p.Terminating() || k.killed[p.UID] {
+		return
+	}
+	if strings.HasPrefix(reason, "the volume of claim ") && k.usesRequestedVolume(p) && len(p.OwnerReferences) > 0 {
 		return
 	}
 	if node := k.w.machine(p.Spec.NodeName).kubelet(); node == nil || k.admitted[p.UID] != node {
