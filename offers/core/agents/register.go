@@ -1,6 +1,8 @@
 package agents
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/core/cluster"
@@ -68,13 +70,13 @@ func (m *Lifecycle) rejectAgent(l *cluster.Connection, message string, gone bool
 // response, it gets the same ID again. If the agent has lost its state, it gets a new ID and replaces the node's
 // previous agent.
 func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
+	if id := m.unconfirmedAgent(l.Peer, reg); id != "" {
+		m.registerKnown(l, id, reg)
+		return
+	}
 	if id := m.peers[l.Peer]; l.Peer != "" && id != "" {
 		if m.HasPendingChange(id) {
 			m.deferRegistration(l, id, reg)
-			return
-		}
-		if was := m.Registry.Agent(id); reg.GetIncarnation() != "" && was.GetIncarnation() == reg.GetIncarnation() {
-			m.registerKnown(l, id, reg)
 			return
 		}
 		m.replaceAgent(id)
@@ -87,6 +89,18 @@ func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	m.admitAgent(l, id, reg, &registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{
 		Agent: info, PeerId: new(l.Peer), Incarnation: reg.Incarnation,
 	}}})
+}
+
+// unconfirmedAgent returns the ID with which a daemon was admitted without learning it, or "". The agent may have been
+// marked unreachable since.
+func (m *Lifecycle) unconfirmedAgent(peer string, reg *protocol.Register) string {
+	id := cmp.Or(m.peers[peer], m.hostnames.byPeer[peer].agent)
+	was := m.Registry.Agent(id)
+	isSameDaemon := reg.GetIncarnation() != "" && was.GetIncarnation() == reg.GetIncarnation()
+	if !isSameDaemon || was.GetStatus() == registry.Agent_GONE || m.HasPendingChange(id) {
+		return ""
+	}
+	return id
 }
 
 // newAgentID returns an unused agent ID. It checks for collisions because agents may register with their own IDs.
