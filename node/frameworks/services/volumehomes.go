@@ -78,6 +78,9 @@ func (sv *Service) volumeObstacle(a *definition.App) *placement.Obstacle {
 	if found := homes.Obstacle(a, path.Dir(sv.id)); found != nil {
 		return found
 	}
+	if found := sv.volume.SeparationObstacle(); found != nil {
+		return found
+	}
 	if homes.Unplaced(a.GroupMounts()) != "" { // the search may find a copy for each instance
 		return nil
 	}

@@ -2,7 +2,10 @@ package storage
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+
+	"muster/node/frameworks/placement"
 )
 
 // Volumes that have a user in common must be on one node. They are each other's companions.
@@ -71,6 +74,36 @@ func (vol *Volume) companions(index int) []volumeRef {
 		return nil
 	}
 	return withCompanions(volumeRef{vol, index})[1:]
+}
+
+// SeparationObstacle returns an obstacle if an instance has its persistent volumes on another node than a group volume
+// that it mounts, or else nil. Only the choice of a single volume, or a restored snapshot, can separate them.
+func (vol *Volume) SeparationObstacle() *placement.Obstacle {
+	if len(vol.GroupMounts()) == 0 || vol.IsMoving() {
+		return nil
+	}
+	for _, live := range vol.liveCopies() {
+		own := volumeRef{vol, live.Index}
+		if live.isSpare() || !own.isSettled() {
+			continue
+		}
+		for _, v := range own.neighbors() {
+			if host := v.live().Host; host != live.Host && v.isSettled() {
+				return &placement.Obstacle{
+					Kind: placement.ObstacleConstraints,
+					Cause: fmt.Sprintf("instance %d has its persistent volumes on %s, but the volume %s is on %s",
+						live.Index, live.Host, v.name(), host),
+					Remedy: fmt.Sprintf("run `muster service move %s --index %d --to %s`", vol.id, live.Index, host),
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// isSettled reports whether the live copy has data, and nothing is about to replace it.
+func (v volumeRef) isSettled() bool {
+	return v.live().holdsData() && !v.vol.HasMove(v.index) && v.vol.MayMount(v.index).Cause == NoHold
 }
 
 // agentOfCompanions returns the agent that an index's companions are on or are moving to, or "" if all are lost.

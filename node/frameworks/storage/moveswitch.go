@@ -48,18 +48,18 @@ func (mv *mover) obstacleToStop(now time.Time, vol *Volume, m *Move, live *Copy)
 	if vol.isDirectory {
 		return mv.obstacleForUsers(vol, m, live)
 	}
-	if live == nil || m.SourceDown || vol.restoresSharedVolume(m) {
+	if live == nil || m.SourceDown || vol.goesWithSharedVolume(m) {
 		return "" // stopping it makes the service no less available
 	}
 	return vol.owner.ObstacleToStop(now, live.user, m.Secondary.Agent, m.Secondary.Host)
 }
 
-// restoresSharedVolume reports whether a service's move goes with the restore of a group volume that all its instances
+// goesWithSharedVolume reports whether a service's move goes with that of a group volume that all its instances
 // mount. They all stop for that, and new ones wait for it.
-func (vol *Volume) restoresSharedVolume(m *Move) bool {
+func (vol *Volume) goesWithSharedVolume(m *Move) bool {
 	return slices.ContainsFunc(vol.together(m), func(other *Move) bool {
 		shared := vol.volumes[other.Service]
-		return !other.CopiesInstance() && slices.Contains(vol.trackedVolumes(), shared) && shared.bindsUsers()
+		return slices.Contains(vol.trackedVolumes(), shared) && shared.bindsUsers()
 	})
 }
 
