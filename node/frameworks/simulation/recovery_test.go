@@ -153,7 +153,7 @@ func (w *world) finishData() {
 		w.wipeLost()
 		w.removeLostAgents()
 		w.reuniteProject()
-		w.reuniteWriters()
+		w.followObstacles()
 		for _, id := range w.serviceIDs {
 			if w.awaitsFile(id) {
 				continue

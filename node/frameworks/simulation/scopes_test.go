@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/recovery"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
@@ -260,44 +259,4 @@ func (w *world) awaitsFile(service string) bool {
 		return w.isLostGroupVolume(v) && !w.wipesWhenLost(v) && slices.Contains(v.Users, service) &&
 			len(w.completeCopiesOf(v)) == 0
 	})
-}
-
-// separatedVolumes returns two live volumes that a service needs on one node, if they are on different ones. Only a user's
-// choice of a single volume, or a restored snapshot, may cause that. The second is a group volume.
-func (w *world) separatedVolumes(service string) []storage.VolumeSet {
-	if w.oracle == nil || w.hasDataPerNode() {
-		return nil
-	}
-	if !w.oracle.restored && w.oracle.consentOf(service).since == 0 {
-		return nil
-	}
-	ids := w.volumeIDsOf(service)
-	live := slices.DeleteFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
-		return !slices.Contains(ids, v.Service) || (v.State != storage.InUse && v.State != storage.Waiting)
-	})
-	for _, v := range live {
-		for _, other := range live {
-			if other.GroupVolume != "" && other.Agent != v.Agent {
-				return []storage.VolumeSet{v, other}
-			}
-		}
-	}
-	return nil
-}
-
-// reuniteWriters moves the separated volumes of each service to one node.
-func (w *world) reuniteWriters() {
-	for _, id := range w.serviceIDs {
-		pair := w.separatedVolumes(id)
-		if pair == nil || w.scenario.has("project") { // see reuniteProject
-			continue
-		}
-		w.request(func(s *services.Scheduler, now time.Time) error {
-			r := storage.MoveRequest{
-				Kind: storage.Relocation, Service: pair[0].Service, Index: &pair[0].Index, Agent: pair[1].Agent,
-			}
-			_, err := s.Storage().StartMove(now, r, w.machines())
-			return err
-		})
-	}
 }

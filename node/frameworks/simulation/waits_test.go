@@ -146,7 +146,8 @@ func (w *world) checkObstacles() {
 		return
 	}
 	for s := range w.scheduler().Summaries(w.wallClock()) {
-		if s.Obstacle != nil && placeable(s.App) && w.separatedVolumes(s.App.ID) == nil {
+		_, isExplained := w.suggestedMove(s.App.ID, s.Obstacle)
+		if s.Obstacle != nil && placeable(s.App) && !isExplained {
 			w.fail("false-obstacle", "%s can run, but has the obstacle %v", s.App.ID, s.Obstacle)
 		}
 	}
