@@ -186,6 +186,10 @@ func TestCopyIsDeletedOnlyAfterItsReplacementIsComplete(t *testing.T) {
 		_, err := w.s.Storage().StartMove(w.now, r, w.machines("c"))
 		w.wantRefusal(err, "not complete")
 		w.finishPass()
+		if strings.Contains(change, "draining") { // b has had passes until now, and the last may be unreported
+			w.wantCopies("in use on a", "standby on b", "standby on c")
+			w.finishPass()
+		}
 		w.wantCopies("in use on a", "standby on c", "wiping on b")
 	}
 }

@@ -110,6 +110,12 @@ func (sb *standbys) setFollowing(copies, chosen []*Copy) {
 			c.Following, c.Error = !c.Following, ""
 			sb.wakeWorker()
 		}
+		// Without any chosen copy, nothing replaces this one, and a move may be updating it.
+		if c.Following || len(chosen) == 0 {
+			c.PassesStopped = time.Time{}
+		} else if c.PassesStopped.IsZero() || c.PassesStopped.After(sb.now) { // the clock may have been set back
+			c.PassesStopped = sb.now
+		}
 	}
 }
 

@@ -33,6 +33,10 @@ type passRecord struct {
 	Following bool   `json:"-"` // it gets passes; see chooseStandbys
 	Error     string `json:"-"` // why the last pass failed
 
+	// PassesStopped is since when this leader has found the copy replaceable, and has given it no passes. Until then, it
+	// may have had a pass that was never reported.
+	PassesStopped time.Time `json:"-"`
+
 	Frozen    time.Duration        `json:"-"` // for how long the last pass froze the instance
 	Condition protection.Condition `json:"-"`
 	Spacing   protection.Spacing   `json:"-"`
@@ -98,7 +102,7 @@ func chooseStandbys(copies []*Copy, fit func(*Copy) Fit) (following, obsolete []
 		following = append(following, allowed[at])
 	}
 	for _, c := range copies {
-		if c != best && (!c.Complete() || (!c.Following && best.supersedes(c))) {
+		if c != best && (!c.Complete() || best.supersedes(c)) {
 			obsolete = append(obsolete, c)
 		}
 	}
@@ -107,6 +111,9 @@ func chooseStandbys(copies []*Copy, fit func(*Copy) Fit) (following, obsolete []
 
 // supersedes reports whether a copy has all writes of another one. After overlapping passes, that is unknown.
 func (c *Copy) supersedes(other *Copy) bool {
+	if other.PassesStopped.IsZero() || c.Time.Before(other.PassesStopped) {
+		return false
+	}
 	return c.Lineage == other.Lineage && c.Time.After(other.Time) && !c.Time.Before(other.Ended)
 }
 
