@@ -136,6 +136,12 @@ func (t *Table) Gone() map[string]bool {
 	return gone
 }
 
+// IsGone reports whether an operator had declared an agent gone at the last Refresh.
+func (t *Table) IsGone(agent string) bool {
+	a := t.Stored(agent)
+	return a != nil && a.GetStatus() == registry.Agent_GONE
+}
+
 // IsTemporary reports whether an agent belongs to a temporary node.
 func (t *Table) IsTemporary(agent string) bool {
 	t.Refresh()

@@ -32,7 +32,8 @@ func (vol *Volume) recoverLostCopies() {
 		if r.from.record != nil {
 			choose = vol.mover.chooseTargetForCopy
 		}
-		if target, err := choose(vol.now, vol, live.Index, r, vol.agents.RecentMachines(vol.now)); err == nil {
+		target, err := choose(vol.now, vol, live.Index, r, vol.agents.RecentMachines(vol.now))
+		if _, known := vol.agents.ByID[target.Agent]; err == nil && known { // a recent machine may be gone by now
 			vol.mover.createAutomatic(vol.now, vol, live.Index, r, target)
 		}
 	}

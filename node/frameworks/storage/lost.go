@@ -34,6 +34,16 @@ func (cat *core) successorOf(c *Copy) string {
 	return successor
 }
 
+// isNodeGone reports whether an operator has declared a copy's node gone, or has replaced the machine.
+func (cat *core) isNodeGone(c *Copy) bool {
+	cat.agents.Refresh()
+	if cat.agents.IsGone(c.Agent) {
+		return true
+	}
+	_, known := cat.agents.ByID[c.Agent]
+	return !known && cat.successorOf(c) != ""
+}
+
 // IsProtected reports whether the volume has or wants backups or standby copies.
 func (vol *Volume) IsProtected() bool {
 	return vol.isCaptured() || len(vol.passive) > 0
@@ -104,13 +114,13 @@ func (vol *Volume) describeLoss(live *Copy) string {
 }
 
 // restoresAutomatically reports whether the scheduler should start the restore of a lost instance. A restore that has
-// failed is not repeated until a user has canceled it.
+// failed is not repeated until a user has canceled it, or its target is gone.
 func (vol *Volume) restoresAutomatically(live *Copy, replaced bool) bool {
 	return live.IsLost() && (replaced || vol.restoresOnLoss()) &&
 		(vol.owner == nil || !vol.owner.BlocksMove(live.Index)) && !live.manual &&
 		!slices.ContainsFunc(vol.moves, func(m *Move) bool {
 			failed := m.Kind != Relocation && m.Phase == Failed && m.Source == live.ID()
-			return m.Index == live.Index && (m.Active() || failed)
+			return m.Index == live.Index && (m.Active() || (failed && !vol.isNodeGone(m.target())))
 		})
 }
 

@@ -20,8 +20,8 @@ import (
 //     attempt number, and the worker's reports about earlier attempts are ignored.
 //   - Moves that were started together stop together, and switch in the same write.
 func (mv *mover) advanceMove(now time.Time, vol *Volume, m *Move) {
-	// 1. The worker retries errors forever, so the scheduler must notice that a copy's agent will never return.
-	mv.failIfCopyIsGone(now, m)
+	// 1. The worker retries errors forever, so the scheduler must notice that a node will never return.
+	mv.failIfNodeIsGone(now, m)
 	mv.followHeir(vol, m)
 
 	// 2. If this move has gone back, its companions go back too, so that their users do not stay down while it copies.
@@ -72,14 +72,17 @@ func (mv *mover) applyStep(now time.Time, vol *Volume, m *Move, step moveStep) {
 	}
 }
 
-// failIfCopyIsGone ends a move that cannot reach the copy that it uses, once the copy's node is declared gone.
-func (mv *mover) failIfCopyIsGone(now time.Time, m *Move) {
-	if m.From == nil || m.Phase != Copying || m.Error == "" {
+// failIfNodeIsGone ends a move once its target, or the node of the copy that it has yet to read, is declared gone.
+func (mv *mover) failIfNodeIsGone(now time.Time, m *Move) {
+	if !m.Active() {
 		return
 	}
 	mv.recheckSoon(now, m)
-	if mv.agents.Gone()[m.From.Agent] {
+	switch target := m.target(); {
+	case m.From != nil && m.Phase == Copying && mv.isNodeGone(m.From):
 		mv.fail(now, m, "the copy's node "+m.From.Host+" is gone")
+	case mv.isNodeGone(target):
+		mv.fail(now, m, "the target node "+target.Host+" is gone")
 	}
 }
 

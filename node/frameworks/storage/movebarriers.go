@@ -67,7 +67,6 @@ func (mv *mover) firstObstacleToStop(now time.Time, moves []*Move) string {
 			continue
 		}
 		if name := mv.awaitedMember(m); name != "" {
-			mv.recheckSoon(now, m)
 			return name + " has the same writer, and its recovery has not begun"
 		}
 		vol := mv.volumes[m.Service]

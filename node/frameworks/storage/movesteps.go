@@ -92,15 +92,20 @@ func (m *Move) stopAgain() moveStep {
 	return retry(Stopping)
 }
 
+// target returns the copy to which an active move switches. If there is none, the result has only the node.
+func (m *Move) target() *Copy {
+	if m.Secondary != nil {
+		return m.Secondary
+	}
+	return &Copy{Agent: m.Agent, Host: m.Host}
+}
+
 // staysOnNode reports whether a move stays on the node of live, which may be nil, as a global service requires.
 func (m *Move) staysOnNode(live *Copy) bool {
-	target := &Copy{Agent: m.Agent, Host: m.Host}
-	if m.Secondary != nil {
-		target = m.Secondary
-	}
 	if live == nil {
 		return false
 	}
+	target := m.target()
 	hasLeft := live.IsLost() || live.unreachable
 	return live.Agent == target.Agent || (hasLeft && live.Host == target.Host)
 }

@@ -28,7 +28,7 @@ func (mv *mover) obstacleOnTarget(vol *Volume, m *Move, live *Copy) string {
 	return ""
 }
 
-// recheckSoon reconciles a waiting move again, because no event announces that its target is back.
+// recheckSoon reconciles a move again, because no event announces that one of its nodes is back or gone.
 func (mv *mover) recheckSoon(now time.Time, m *Move) {
 	if !m.Rechecking {
 		m.Rechecking = true
@@ -42,7 +42,6 @@ func (mv *mover) recheckSoon(now time.Time, m *Move) {
 // obstacleToStop returns why the tasks on a live copy, which may be nil, cannot stop for a move yet, or "".
 func (mv *mover) obstacleToStop(now time.Time, vol *Volume, m *Move, live *Copy) string {
 	if why := mv.obstacleOnTarget(vol, m, live); why != "" {
-		mv.recheckSoon(now, m)
 		return why
 	}
 	if vol.isDirectory {
