@@ -63,3 +63,49 @@ func TestAutomaticRestoreStartsAgainIfItsTargetIsGone(t *testing.T) {
 	w.report(storage.Copied)
 	w.wantStart("c", true)
 }
+
+func TestMoveKeepsItsFilledTargetIfItsSourceIsGone(t *testing.T) {
+	for name, c := range map[string]struct {
+		report storage.MoveReport
+		kept   bool
+	}{
+		"no pass":    {storage.MoveReport{Outcome: storage.Progressing}, false},
+		"first pass": {storage.MoveReport{Outcome: storage.Progressing, Transfer: storage.Transfer{Seconds: 9}}, true},
+		"all passes": {storage.MoveReport{Outcome: storage.Copied, Transfer: storage.Transfer{Seconds: 9}}, true},
+	} {
+		w := newMoveWorld(t).beginCopy()
+		target := w.move().Secondary.ID()
+		c.report.ID = w.move().ID
+		w.must(w.s.Storage().ReportMove(w.now, c.report))
+		w.report(storage.Interrupted)
+		w.steps("lead", "nodes b", "is db#1 GONE_BY_OPERATOR")
+
+		all := w.s.Storage().Volumes(w.machines("b"))
+		isKept := func(v storage.VolumeSet) bool { return v.Instance == target && v.State == storage.Orphaned }
+		if slices.ContainsFunc(all, isKept) != c.kept || w.move().Phase != storage.Failed {
+			t.Errorf("%s: got the phase %s and the copies %+v", name, w.move().Phase, all)
+		}
+		if strings.Contains(w.move().Error, "muster volume recover "+storage.CopyID(target)) != c.kept {
+			t.Errorf("%s: got the error %q", name, w.move().Error)
+		}
+	}
+}
+
+func TestMoveDeletesItsTargetIfAUserWipesItsSource(t *testing.T) {
+	w := newMoveWorld(t).beginCopy()
+	w.report(storage.Copied)
+	w.steps("destroy db#1")
+	w.wantCopies("wiping on a", "wiping on b")
+}
+
+func TestMovesKeepTheirFilledDirectoriesIfTheSourceIsGone(t *testing.T) {
+	w := newGroupWorld(t)
+	w.deploy("indexer", "files", "index")
+	w.must(w.startMove(nil))
+	w.reportOn(0, storage.Copied)
+	w.reportOn(1, storage.Copied)
+	w.declareGone("a")
+	w.wantPhases(storage.Failed, storage.Failed)
+	w.steps("lead", "wait 5s")
+	w.wantCopies("lost on a", "lost on a", "retained on b", "retained on b")
+}

@@ -149,3 +149,13 @@ func (mv *mover) forgetSecondary(m *Move) {
 		mv.volumes[m.Service].forget(c)
 	}
 }
+
+// keepSecondary is forgetSecondary for a copy that users must be able to find. The offers show a reservation as an
+// orphan, but a directory needs a record.
+func (mv *mover) keepSecondary(vol *Volume, m *Move) {
+	c := m.Secondary
+	mv.forgetSecondary(m)
+	if vol.isDirectory {
+		vol.enter(c, unclaimed)
+	}
+}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"time"
 
 	"muster/node/frameworks/instance"
@@ -136,12 +137,33 @@ func (mv *mover) fail(now time.Time, m *Move, why string) {
 		mv.output.FailedMoves = append(mv.output.FailedMoves, Move{ID: m.ID, Kind: m.Kind, Service: m.Service})
 	}
 
-	if !m.Reverting { // the volumes of a revert are the retained ones, which must stay
+	ownError := why
+	switch vol := mv.volumes[m.Service]; {
+	case m.Reverting: // its volumes are the retained ones, which must stay
+	case vol.targetOutlivesSource(m):
+		ownError += fmt.Sprintf("; its unfinished copy on %s is kept, but lacks the latest changes: to use it, run %s",
+			m.Secondary.Host, AttachCommand(m.Secondary.id, m.Index))
+		mv.keepSecondary(vol, m)
+	default:
 		mv.releaseSecondary(m)
 	}
-	m.Abandon(now, why)
+	m.Abandon(now, ownError)
 	mv.store(m)
 
 	// The move has ended by now, so its companions do not fail it again.
 	mv.failTogether(now, m, why)
+}
+
+// targetOutlivesSource reports whether a move has filled a copy of its own from a source whose node is gone. That copy
+// may be the only one. A user who wipes the source, or deletes the service, gives up the data instead.
+func (vol *Volume) targetOutlivesSource(m *Move) bool {
+	if !m.CopiesInstance() || m.Secondary == nil || m.InPlace() || !m.hasCompletedPass() || vol.latest() == nil {
+		return false
+	}
+	source := vol.copies[m.Source]
+	if source == nil {
+		return true
+	}
+	// The move can fail with a companion before its own source is marked as lost.
+	return source.state != stateDeleting && (source.IsLost() || vol.isNodeGone(source))
 }

@@ -40,6 +40,9 @@ func (m *Move) HasReached(phase string) bool {
 	return slices.Index(order, m.Phase) >= slices.Index(order, phase)
 }
 
+// hasCompletedPass reports whether an active relocation has filled its target once, even if it has gone back since.
+func (m *Move) hasCompletedPass() bool { return m.HasReached(Ready) || m.Transfer.Seconds > 0 }
+
 // BeginCopying starts the transfer into Secondary.
 func (m *Move) BeginCopying() {
 	m.Phase = Copying
@@ -108,6 +111,9 @@ func (m *Move) BeginRevert() {
 func (m *Move) GoBack(phase string) {
 	m.Phase = phase
 	m.Attempt++
+	if phase == Reserving && m.CopiesInstance() {
+		m.Transfer = Transfer{} // the next target has had no pass
+	}
 }
 
 // Abandon ends the move without a switch. why is "" if it was canceled.

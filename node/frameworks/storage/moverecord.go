@@ -145,6 +145,6 @@ type MoveReport struct {
 	Attempt  int
 	Outcome  MoveOutcome
 	Error    string
-	Transfer Transfer // with Copied
+	Transfer Transfer // with Copied, and with Progressing after the first of several passes
 	Unfenced bool     // with Finalized; see Move
 }

@@ -134,6 +134,12 @@ func (m *Move) Record(r MoveReport, obstructed bool) moveStep {
 	m.Error = r.Error
 
 	switch r.Outcome {
+	case Progressing:
+		if r.Transfer.Seconds > 0 {
+			m.Transfer = r.Transfer
+			return moveStep{action: stepStore}
+		}
+
 	case Copied:
 		m.becomeReady(r.Transfer)
 		return moveStep{action: stepStore}

@@ -88,9 +88,9 @@ func (v moveAttempt) settleCopy(ctx context.Context, m storage.Move) (wire.Resul
 	}
 	settled, err := v.call(ctx, m.From.Reservation(), wire.Request{Operation: operation}, v.setProgress, nil)
 
-	// An orphan that a move or a restore has filled has no pass, and may still be the only copy of its data.
-	isNamedReservation := m.Kind == storage.Attachment && !storage.IsGroupVolume(m.Service)
-	if isNamedReservation && m.FromLineage == "" && state.Generation == 0 && outcomeOf(err) == storage.FailedPermanently {
+	// A copy that a move or a restore has filled has no pass, and may still be the only one of its data.
+	isNamed := m.Kind == storage.Attachment
+	if isNamed && m.FromLineage == "" && state.Generation == 0 && outcomeOf(err) == storage.FailedPermanently {
 		return state, v.checkHasData(ctx, m)
 	}
 	return settled, err
@@ -179,6 +179,11 @@ func (v moveAttempt) copyUntilSmall(ctx context.Context, pass copyPass) error {
 		}
 		if took < shortPass || (n > 0 && took > previous*7/10) {
 			break
+		}
+		if n == 0 { // from now on, the target is worth keeping if the source is lost
+			if err := v.report(ctx, storage.MoveReport{Outcome: storage.Progressing, Transfer: first}); err != nil {
+				return err
+			}
 		}
 		previous = took
 	}
