@@ -143,12 +143,7 @@ func (cat *Catalog) FinishArrangement(now time.Time, r protection.ArrangementRep
 	cat.scheduler.Settle(now)
 	defer cat.scheduler.Tick(now)
 	if pending := cat.releases.byID[r.Copy.Instance]; pending != nil {
-		if pending.discard.Same(r.Arrangement) {
-			pending.discard.record(now, r)
-			if r.Error == "" || r.Missing {
-				cat.releases.report(pending, missing)
-			}
-		}
+		cat.releases.finishDiscard(now, pending, r)
 		return
 	}
 	vol, standby := cat.standbyByID(r.Copy.Instance)
@@ -240,6 +235,20 @@ func (vol *Volume) dropReplacedCopy(live *Copy, agent string) {
 		}
 	}
 	vol.group.unused = len(vol.users()) == 0
+}
+
+// finishDiscard is FinishArrangement for a copy that is being deleted. Its node keeps one that is newer than recorded.
+func (rel *releases) finishDiscard(now time.Time, pending *release, r protection.ArrangementReport) {
+	if !pending.discard.Same(r.Arrangement) {
+		return
+	}
+	pending.discard.record(now, r)
+	if vol := rel.volumes[pending.Service]; r.Error == "" && vol.group != nil {
+		vol.learnGeneration(pending.Copy, r.Generation)
+	}
+	if pending.state == stateDeleting && (r.Error == "" || r.Missing) {
+		rel.report(pending, missing)
+	}
 }
 
 // discardGroupCopies is requestVolumes for the copies of group volumes.

@@ -135,6 +135,10 @@ func (cat *Catalog) WipeVolumes(now time.Time, id string, machines []placement.M
 		return invalid("/", "tasks on %s use the copy %s: first resolve its conflict in `muster cluster recovery`",
 			v.Host, CopyID(id))
 	case c != nil:
+		// The report describes a disputed copy, and deleting it is one way to end the doubt.
+		if err := vol.checkSettled(c.Index); err != nil && c.trust != disputed {
+			return err
+		}
 		cat.standbys.remove(vol, c)
 	case vol.isDirectory:
 		if err := cat.forgetLostCopy(vol, v.record); err != nil {

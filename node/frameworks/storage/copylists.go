@@ -91,8 +91,7 @@ func (cat *Catalog) RecordCopyList(now time.Time, agent string, listed []protect
 // recordListedCopy applies one entry of a list. found is the record that the copy gets if it has none.
 func (vol *Volume) recordListedCopy(found *Copy, listed protection.ShelvedCopy) {
 	if known := vol.copies[found.id]; known != nil {
-		isOwnNode := vol.currentAgent(known) == found.Agent || vol.heirOf(known) == found.Agent
-		if known.state != stateDeleting && isOwnNode {
+		if vol.currentAgent(known) == found.Agent || vol.heirOf(known) == found.Agent {
 			vol.observeListed(known, listed)
 		}
 		return
@@ -184,6 +183,9 @@ func (vol *Volume) learnGeneration(c *Copy, reported uint64) {
 	}
 	if vol.recovery == nil && c.passRecord != nil && c.Source != "" && vol.hasDivergedCopy(c.Index) {
 		return
+	}
+	if live := vol.onlyCopy(); live != nil && c.state == stateDeleting {
+		c.Index = live.Index // a standby copy is deleted without its index, and the judge needs one
 	}
 	c.generation = reported
 	c.passRecord = vol.undatedRecord()

@@ -291,12 +291,23 @@ func (cat *Catalog) deleteRetained(now time.Time, vol *Volume, m *Move, withStan
 		}); reader != nil {
 			return inProgress(reader)
 		}
+		if err := vol.checkSettled(m.Index); err != nil {
+			return err
+		}
 		if withStandbys {
 			cat.standbys.remove(vol, vol.followersOf(m.Secondary.ID())...)
 		}
 	}
 	cat.mover.remove(vol, m)
 	cat.scheduler.Tick(now)
+	return nil
+}
+
+// checkSettled rejects the deletion of an unused copy while it may be the current one of its index.
+func (vol *Volume) checkSettled(index int) error {
+	if why := vol.doubtAbout(index); why != "" {
+		return &definition.StateError{Message: "the copy may have the current data, because " + why}
+	}
 	return nil
 }
 

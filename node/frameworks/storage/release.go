@@ -166,6 +166,7 @@ func (rel *releases) requestVolumes() {
 	for _, m := range rel.policy.Unoffered() {
 		for _, r := range m.Reservations() {
 			if pending := rel.byID[r.Instance]; pending != nil && r.Generation > pending.Generation() {
+				// A dispute needs a sighting, so after a restored snapshot ObserveSighting reports the change.
 				rel.volumes[pending.Service].forget(pending.Copy)
 			}
 			if m.UnavailableReason() != "" && len(r.Volumes) > 0 && wantsOffers(rel.byID[r.Instance]) {

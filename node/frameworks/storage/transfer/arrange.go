@@ -50,7 +50,8 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 func (w *Worker) arrange(ctx context.Context, a protection.Arrangement) (wire.Result, error) {
 	place := &wire.Arrangement{Action: wireActions[a.Action], Used: a.Used}
 	result, err := w.call(ctx, a.Copy, wire.Request{Operation: wire.Arrange, Arrangement: place}, nil, nil)
-	if failure, ok := errors.AsType[*wire.Error](err); !ok || failure.Missing || a.Action != protection.Shelve {
+	shelves := a.Action == protection.Shelve || a.Action == protection.Discard
+	if failure, ok := errors.AsType[*wire.Error](err); !ok || failure.Missing || !shelves {
 		return result, err
 	}
 

@@ -41,14 +41,16 @@ func TestCopyInUseIsReportedAsNewerThanItsRecord(t *testing.T) {
 		wire.Arrange: {Error: &wire.Error{Message: "a task uses the volume", InUse: true}},
 		wire.Check:   {Result: &wire.Result{Generation: 3}},
 	})
-	a := protection.Arrangement{Action: protection.Shelve, Copy: placement.Reservation{Agent: "office", Generation: 1}}
-	if got, err := w.arrange(t.Context(), a); err != nil || got.Generation != 3 {
-		t.Errorf("got %+v, %v; want the node's generation", got, err)
-	}
+	for _, action := range []protection.Place{protection.Shelve, protection.Discard} {
+		a := protection.Arrangement{Action: action, Copy: placement.Reservation{Agent: "office", Generation: 1}}
+		if got, err := w.arrange(t.Context(), a); err != nil || got.Generation != 3 {
+			t.Errorf("action %d: got %+v, %v; want the node's generation", action, got, err)
+		}
 
-	a.Copy.Generation = 3
-	if _, err := w.arrange(t.Context(), a); err == nil {
-		t.Error("a copy in use counts as shelved")
+		a.Copy.Generation = 3
+		if _, err := w.arrange(t.Context(), a); err == nil {
+			t.Errorf("action %d has succeeded on a copy in use", action)
+		}
 	}
 }
 
