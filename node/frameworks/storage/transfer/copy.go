@@ -61,8 +61,10 @@ func (v moveAttempt) useCopy(ctx context.Context, m storage.Move) error {
 	}
 	v.setProgress(wire.Progress{})
 	needsRecheck := v.cfg.Runtime.WallClock().Sub(m.Started) > sourceRecheckAge
-	if m.SourceDown && m.Current != nil && needsRecheck && v.Available(ctx, m.Current.Reservation()) {
-		return permanent(m.FromHost + " has returned with newer data")
+	if m.SourceDown && needsRecheck {
+		if err := v.checkSourceIsDown(ctx, m); err != nil {
+			return err
+		}
 	}
 	return v.report(ctx, storage.MoveReport{Outcome: storage.Copied, Transfer: storage.Transfer{
 		Bytes: copied.Bytes, Seconds: v.since(began).Seconds(), BackupTime: state.Time,
@@ -71,6 +73,36 @@ func (v moveAttempt) useCopy(ctx context.Context, m storage.Move) error {
 
 // sourceRecheckAge is how long a move relies on the finding that its instance's volumes are unavailable.
 const sourceRecheckAge = 20 * time.Second
+
+// checkSourceIsDown fails a move from a copy if the volumes that it would leave behind are available again.
+func (v moveAttempt) checkSourceIsDown(ctx context.Context, m storage.Move) error {
+	if m.Current != nil && v.Available(ctx, m.Current.Reservation()) {
+		return permanent(m.FromHost + " has returned with newer data")
+	}
+	return nil
+}
+
+// watchSource repeats checkSourceIsDown while a move waits for its switch, which can take any time.
+func (v moveAttempt) watchSource(ctx context.Context, m storage.Move) error {
+	age := max(v.cfg.Runtime.WallClock().Sub(m.Started), 0)
+	due := v.now().Add(sourceRecheckAge - age)
+	for m.Phase != storage.Finalizing {
+		if !v.now().Before(due) {
+			due = v.now().Add(sourceRecheckAge)
+			if err := v.checkSourceIsDown(ctx, m); err != nil {
+				return err
+			}
+		}
+		if _, err := v.awaitChange(ctx, due.Sub(v.now())); err != nil {
+			return err
+		}
+		var err error
+		if m, err = v.read(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func permanent(text string) error { return &wire.Error{Message: text, Permanent: true} }
 

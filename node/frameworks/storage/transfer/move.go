@@ -111,6 +111,8 @@ func (v moveAttempt) step(ctx context.Context, m storage.Move) error {
 			return v.useCopy(ctx, m)
 		}
 		return v.restore(ctx, m)
+	case m.RestoresCopy() && m.SourceDown && m.Phase != storage.Finalizing:
+		return v.watchSource(ctx, m)
 	case m.Phase == storage.Sealed:
 	case m.CopiesInstance():
 		return errors.New("the copy was interrupted")
