@@ -1,7 +1,9 @@
 package volumes
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -215,5 +217,21 @@ func TestDirectoryWithoutACopyIDIsListedOnlyIfItHasData(t *testing.T) {
 	got := slices.DeleteFunc(result.Shelved, func(c wire.ShelvedCopy) bool { return !strings.HasPrefix(c.ID, "_other/") })
 	if len(got) != 1 || got[0].ID != "_other/full#" || !got[0].Installed {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestStreamedListHasAllDirectories(t *testing.T) {
+	const count = maxListedCopies + 1
+	n := newGroupNode(t)
+	for i := range count - 1 { // the node already has one
+		check(t, os.MkdirAll(n.path(fmt.Sprintf("groups/_other/volume-%d/data", i)), 0o755))
+	}
+	var text bytes.Buffer
+	list := wire.Request{Operation: wire.Arrange, Arrangement: &wire.Arrangement{Action: wire.ListShelved, Streamed: true}}
+	result, err := n.call("", list, &text)
+	check(t, err)
+	var got []wire.ShelvedCopy
+	if err := json.Unmarshal(text.Bytes(), &got); err != nil || len(got) != count {
+		t.Errorf("got %d streamed copies (%v) and %d in the result, want %d", len(got), err, len(result.Shelved), count)
 	}
 }

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,8 +20,7 @@ import (
 // changes nothing.
 func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result, err error) {
 	if c.Arrangement != nil && c.Arrangement.Action == wire.ListShelved {
-		result.Shelved, err = s.listCopies(ctx)
-		return result, err
+		return s.serveCopyList(ctx, c)
 	}
 	if len(c.Volumes) != 1 || c.Volumes[0].Role != "" || c.Arrangement == nil {
 		return result, permanent(errors.New("the request names no copy of a group volume"))
@@ -65,8 +65,19 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 	return result, err
 }
 
-// maxListedCopies keeps a list within the size of a frame.
+// maxListedCopies keeps the list for a leader of 0.7.0 within the size of a frame.
 const maxListedCopies = 500
+
+func (s *Server) serveCopyList(ctx context.Context, c *call) (wire.Result, error) {
+	listed, err := s.listCopies(ctx)
+	if err != nil {
+		return wire.Result{}, err
+	}
+	if c.Arrangement.Streamed {
+		return wire.Result{}, json.NewEncoder(c.out).Encode(listed)
+	}
+	return wire.Result{Shelved: listed[:min(len(listed), maxListedCopies)]}, nil
+}
 
 // listCopies describes the installed copies, the shelved ones, and then the directories that are no copies yet.
 func (s *Server) listCopies(ctx context.Context) ([]wire.ShelvedCopy, error) {
@@ -79,8 +90,7 @@ func (s *Server) listCopies(ctx context.Context) ([]wire.ShelvedCopy, error) {
 		return nil, err
 	}
 	shelved, err := s.listShelved("")
-	listed = slices.Concat(listed, claims, shelved, unnamed)
-	return listed[:min(len(listed), maxListedCopies)], err
+	return slices.Concat(listed, claims, shelved, unnamed), err
 }
 
 func (s *Server) listInstalled(ctx context.Context) (listed, unnamed []wire.ShelvedCopy, _ error) {
@@ -146,7 +156,7 @@ func isEmptyVolume(v volume.Volume) bool {
 func (s *Server) listShelved(id string) (listed []wire.ShelvedCopy, _ error) {
 	all, err := s.cfg.Groups.GroupCopies().ShelvedGroupCopies()
 	for _, v := range all {
-		if id != "" && v.History.ID != id || len(listed) == maxListedCopies {
+		if id != "" && v.History.ID != id {
 			continue
 		}
 		c := wire.ShelvedCopy{ID: v.History.ID, Generation: v.History.Generation}

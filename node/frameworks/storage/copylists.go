@@ -68,17 +68,23 @@ func (cat *Catalog) RecordCopyList(now time.Time, agent string, listed []protect
 	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b protection.ShelvedCopy) int {
 		return cmp.Or(compareBool(b.Installed, a.Installed), cmp.Compare(b.Generation, a.Generation))
 	})
+	byPrefix := map[string][]protection.ShelvedCopy{}
+	for _, c := range listed {
+		prefix := c.ID[:strings.LastIndex(c.ID, "#")+1]
+		byPrefix[prefix] = append(byPrefix[prefix], c)
+	}
+
 	setKey(&cat.volumeIndex.searched, agent, true)
 	for _, id := range slices.Sorted(maps.Keys(cat.volumeIndex.tracked)) {
 		vol := cat.volumes[id]
 		prefix := copyPrefix(vol.group.Group, vol.group.Name)
-		for _, c := range listed {
-			if uuid, own := strings.CutPrefix(c.ID, prefix); own && isUUID(uuid) && c.Generation <= maxReportedGeneration {
+		for _, c := range byPrefix[prefix] {
+			if uuid := c.ID[len(prefix):]; isUUID(uuid) && c.Generation <= maxReportedGeneration {
 				vol.recordListedCopy(vol.copyWithUUID(now, instance.NoIndex, m.Node, uuid), c)
 			}
 		}
 		if vol.wantsCopyLists() {
-			for _, c := range listed {
+			for _, c := range byPrefix[prefix] {
 				vol.recordFoundDirectory(m.Node, c)
 			}
 			cat.markChanged(id)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/agents"
@@ -107,10 +106,9 @@ func (vol *Volume) agentProposedByJob() (agent string) {
 	return agent
 }
 
-// recordFoundDirectory notes a listed directory that tasks could mount, and that no record describes.
+// recordFoundDirectory notes a listed directory of the volume that tasks could mount, and that no record describes.
 func (vol *Volume) recordFoundDirectory(n *placement.Node, c protection.ShelvedCopy) {
-	isOwn := strings.HasPrefix(c.ID, copyPrefix(vol.group.Group, vol.group.Name))
-	if !isOwn || !c.Installed || c.Generation != generation.Resumed(c.Generation) {
+	if !c.Installed || c.Generation != generation.Resumed(c.Generation) {
 		return
 	}
 	hasID := func(v VolumeSet) bool { return v.Volumes[0].ID == c.ID }

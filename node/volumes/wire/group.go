@@ -34,6 +34,9 @@ type Arrangement struct {
 
 	// Installed is set in every ListShelved, because a node of 0.7.0 otherwise omits its installed copies.
 	Installed bool `json:"installed,omitempty"`
+	// Streamed makes ListShelved send all copies as JSON in data frames, because a result has room for only some. A node
+	// of 0.7.0 ignores it.
+	Streamed bool `json:"streamed,omitempty"`
 }
 
 // Actions of an Arrangement.

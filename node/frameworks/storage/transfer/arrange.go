@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -108,8 +109,22 @@ func (w *Worker) runListing(ctx context.Context, n placement.Node) {
 }
 
 func (w *Worker) listCopies(ctx context.Context, n placement.Node) (wire.Result, error) {
-	list := &wire.Arrangement{Action: wire.ListShelved, Installed: true}
-	return w.callStored(ctx, Node{n.Agent, n.Host}, wire.Request{Operation: wire.Arrange, Arrangement: list}, nil, nil)
+	var text listingBuffer
+	list := &wire.Arrangement{Action: wire.ListShelved, Installed: true, Streamed: true}
+	request := wire.Request{Operation: wire.Arrange, Arrangement: list}
+	result, err := w.callStored(ctx, Node{n.Agent, n.Host}, request, nil, &text)
+	if err != nil || text.Len() == 0 { // a node of 0.7.0 puts its list in the result
+		return result, err
+	}
+
+	err = maxListingElements.CheckJSON(text.Bytes())
+	if err == nil {
+		err = json.Unmarshal(text.Bytes(), &result.Shelved)
+	}
+	if err != nil {
+		return wire.Result{}, fmt.Errorf("%s: invalid list of copies: %w", n.Host, err)
+	}
+	return result, nil
 }
 
 func copiesIn(result wire.Result) (listed []protection.ShelvedCopy) {

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 	"strings"
 	"testing"
@@ -104,5 +105,27 @@ func TestDamagedCopyIsNotTransferred(t *testing.T) {
 	err := moveAttempt{Worker: w.Worker, job: &job{}}.useCopy(ctx, m)
 	if err != nil || !reported {
 		t.Errorf("got %v, want a report to the scheduler", err)
+	}
+}
+
+func TestListOfCopiesMayExceedAFrame(t *testing.T) {
+	all := make([]wire.ShelvedCopy, 5000)
+	for n := range all {
+		all[n].ID = strings.Repeat("x", 100)
+	}
+	w := newStandbyRig().liveWorker
+	w.live.Dial = func(context.Context, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() { // if a write fails, so does the call
+			out := wire.NewWriter(far)
+			if must(wire.NewReader(far).Request()).Arrangement.Streamed {
+				_ = json.NewEncoder(out).Encode(all)
+			}
+			_ = out.Send(wire.Event{Result: &wire.Result{}})
+		}()
+		return near, nil
+	}
+	if got, err := w.listCopies(t.Context(), placement.Node{Agent: "office"}); err != nil || len(got.Shelved) != len(all) {
+		t.Errorf("got %d copies (%v), want %d", len(got.Shelved), err, len(all))
 	}
 }

@@ -52,7 +52,7 @@ type listingBuffer struct{ bytes.Buffer }
 
 func (b *listingBuffer) Write(p []byte) (int, error) {
 	if b.Len()+len(p) > maxListingSize {
-		return 0, errors.New("there are too many backups to list: delete some old ones")
+		return 0, errors.New("the list is too long: delete some old backups or volumes")
 	}
 	return b.Buffer.Write(p)
 }
