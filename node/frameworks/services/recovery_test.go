@@ -138,3 +138,15 @@ func TestOnlyNewVolumesWaitForAwaitedNodes(t *testing.T) {
 		t.Error("the new index still waits")
 	}
 }
+
+func TestHeldRestoreKeepsItsKey(t *testing.T) {
+	w := newMoveWorld(t)
+	r := storage.MoveRequest{Kind: storage.Restore, Service: "/db", Archive: "/backups", KeySecret: "old-key"}
+	_, err := w.s.Storage().StartMove(w.now, r, w.machines("b"))
+	w.must(err)
+	w.recoverState()
+	w.must(w.s.repeat(w.now, w.s.HeldOperations()[0], w.machines("b")))
+	if got := w.move().KeySecret; got != r.KeySecret {
+		t.Errorf("got the key secret %q, want %q", got, r.KeySecret)
+	}
+}

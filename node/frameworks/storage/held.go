@@ -149,6 +149,7 @@ func (cat *Catalog) Repeat(now time.Time, h recovery.HeldOperation, machines []p
 	case Relocation, Restore:
 		_, err = cat.StartMove(now, MoveRequest{
 			Kind: m.Kind, Service: m.Service, Index: &m.Index, Agent: m.Agent, Archive: m.Archive, Secret: m.Secret,
+			KeySecret: m.KeySecret,
 		}, machines)
 	}
 	return err
