@@ -82,3 +82,24 @@ func TestDiskQuotaLimitsTheCopiesOfAGroupVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestDiskQuotaLimitsOnlyTheRecoveriesThatCreateACopy(t *testing.T) {
+	quotas := newQuotaWorld(t)
+	quotas.quota["disk"] = 100
+	w := newProtectedFilesWorld(quotas.world)
+	w.steps("wait 5s")
+	w.arrange()
+	w.find(w.now, w.now, w.now)
+	w.steps("wait 5s")
+	w.finishPass()
+	w.steps("nodes a b_1 c")
+	recoverOn := func(agent string) error {
+		r := storage.MoveRequest{
+			Kind: storage.Recovery, Service: filesID, Agent: agent, Unavailable: w.copyOn("a"), WithinQuota: true,
+		}
+		_, err := w.s.Storage().StartMove(w.now, r, w.machines("b_1", "c"))
+		return err
+	}
+	w.wantRefusal(recoverOn("agent-c"), "disk quota")
+	w.must(recoverOn("agent-b_1"))
+}

@@ -80,6 +80,7 @@ func (cat *Catalog) chooseRecovery(vol *Volume, index int, r MoveRequest) (MoveR
 	}
 	chosen.Agent, chosen.Unavailable = r.Agent, r.Unavailable
 	chosen.OnDamage = r.OnDamage
+	chosen.WithinQuota = r.WithinQuota
 	return chosen, nil
 }
 
