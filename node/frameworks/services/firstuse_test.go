@@ -339,3 +339,9 @@ func TestRefusalNamesTheVolumeAndItsDrainedNode(t *testing.T) {
 		t.Errorf("got %q, want the prefix %q", got, want)
 	}
 }
+
+func TestVolumeThatIsMountedTwiceGetsOneCopy(t *testing.T) {
+	w := newEmptyGroupWorld(t)
+	w.deploy("web", "files", "files")
+	w.wantCopies("in use on a")
+}
