@@ -96,6 +96,9 @@ func (w *world) observeMoves() {
 				if w.claims[v.ID] == nil {
 					agent := m.Secondary.Agent
 					w.claims[v.ID] = &claim{service: m.Service, instance: m.Secondary.ID(), agent: agent, abandoned: w.goneAgents[agent]}
+					if m.CopiesInstance() && m.Active() && m.Current != nil {
+						w.claims[v.ID].copiedOff = m.Current.Agent
+					}
 				}
 			}
 		}

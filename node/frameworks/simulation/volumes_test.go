@@ -52,6 +52,7 @@ type claim struct {
 	latest    *attempt // latest launch; nil after a user attached the volume to an index
 	directory *volume  // the volume's directory; nil until a process has written to it
 	movedAt   uint64   // when a user last attached the volume to an instance index
+	copiedOff string   // agent from which a move was copying to the volume
 
 	wiped     bool
 	abandoned bool // an operator has declared the volume's node gone
@@ -293,7 +294,11 @@ func (w *world) wipeUnrestored() {
 func (w *world) wipeOrphans() {
 	for _, v := range w.scheduler().Storage().Volumes(w.machines()) {
 		for _, c := range w.claims {
-			if v.State == storage.Orphaned && c.instance == v.Instance && c.abandoned {
+			outlivesSource := c.latest == nil && w.goneAgents[c.copiedOff] // the move's error names it
+			if v.State == storage.Orphaned && c.instance == v.Instance && (c.abandoned || outlivesSource) {
+				if outlivesSource {
+					w.instanceWiped(v.Instance)
+				}
 				w.request(func(s *services.Scheduler, now time.Time) error {
 					return s.Storage().WipeVolumes(now, v.Instance, w.machines())
 				})
