@@ -20,7 +20,7 @@ func (vol *Volume) writtenWith(live *Copy) []volumeRef {
 	set := []volumeRef{{vol, live.Index}}
 	add := func(u volumeUser, others ...*Volume) {
 		for _, other := range others {
-			for _, o := range other.live.OnAgent[live.Agent] {
+			for _, o := range other.liveBeside(live) {
 				v := volumeRef{other, o.Index}
 				if other.latest() != nil && v.live() == o && u.writesTo(o, live.Host) && !slices.Contains(set, v) {
 					set = append(set, v)
@@ -41,6 +41,21 @@ func (vol *Volume) writtenWith(live *Copy) []volumeRef {
 	}
 	slices.SortFunc(set, compareRefs)
 	return set
+}
+
+// liveBeside returns the live and lost copies on the machine that has a copy of another volume. When a machine gets a new
+// agent ID, each of its copies follows by itself, and a missing one never does.
+func (vol *Volume) liveBeside(other *Copy) []*Copy {
+	if found := vol.live.OnAgent[other.Agent]; len(found) > 0 || other.isOnlyInBackups() {
+		return found
+	}
+	var found []*Copy
+	for c := range vol.live.Of {
+		if c.Host == other.Host && !c.isOnlyInBackups() {
+			found = append(found, c)
+		}
+	}
+	return sortByID(found)
 }
 
 // protectedWith returns the members of a write set that have data, and standby copies or backups. It returns nil if
@@ -97,7 +112,7 @@ func (cat *Catalog) PassSet(id string) (set []protection.Pass) {
 		return nil
 	}
 	for _, v := range vol.protectedWith(vol.sourceOf(own)) {
-		if c, mayWrite := v.counterpartOf(own); mayWrite {
+		if c, mayWrite := v.counterpartOf(own, vol.sourceOf(own)); mayWrite {
 			set = append(set, protection.Pass{Source: v.live().Reservation(), Copy: c.Reservation(), Last: c.Time})
 		}
 	}
@@ -109,7 +124,8 @@ func (cat *Catalog) PassSet(id string) (set []protection.Pass) {
 
 // counterpartOf returns the standby copy of v that shares the passes of own, or nil, and whether it may have one now.
 // A copy of the same instant counts even if it is not Following, which a new leader decides only at its next poll.
-func (v volumeRef) counterpartOf(own *Copy) (counterpart *Copy, mayWrite bool) {
+// source is the live copy that own follows. One pass reads from one agent.
+func (v volumeRef) counterpartOf(own, source *Copy) (counterpart *Copy, mayWrite bool) {
 	live, m := v.live(), v.vol.activeMove(v.index)
 	for _, c := range v.standbys() {
 		if c.Agent != own.Agent || !c.Complete() {
@@ -120,7 +136,7 @@ func (v volumeRef) counterpartOf(own *Copy) (counterpart *Copy, mayWrite bool) {
 		}
 		isAligned := c.Time.Equal(own.Time) && v.vol.wantsStandby()
 		if c.Following || (isAligned && !v.vol.siteOf(c, live, v.vol.standbyExclusion()).Excluded) {
-			return c, v.vol.standbys.mayCopy(v.vol, live)
+			return c, live.Agent == source.Agent && v.vol.standbys.mayCopy(v.vol, live)
 		}
 	}
 	return nil, false
@@ -135,7 +151,7 @@ func (vol *Volume) awaitsSet(own, live *Copy) bool {
 		return true
 	}
 	return slices.ContainsFunc(vol.protectedWith(live), func(v volumeRef) bool {
-		c, mayWrite := v.counterpartOf(own)
+		c, mayWrite := v.counterpartOf(own, live)
 		return c != nil && !mayWrite && c.Time.Equal(own.Time)
 	})
 }
