@@ -97,7 +97,8 @@ func (cat *Catalog) RecordCopyList(now time.Time, agent string, listed []protect
 // recordListedCopy applies one entry of a list. found is the record that the copy gets if it has none.
 func (vol *Volume) recordListedCopy(found *Copy, listed protection.ShelvedCopy) {
 	if known := vol.copies[found.id]; known != nil {
-		if vol.currentAgent(known) == found.Agent || vol.heirOf(known) == found.Agent {
+		isOwnNode := vol.currentAgent(known) == found.Agent || vol.heirOf(known) == found.Agent
+		if isOwnNode || vol.areSamePeer(known.Agent, found.Agent) {
 			vol.observeListed(known, listed)
 		}
 		return

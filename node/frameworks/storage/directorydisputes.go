@@ -33,7 +33,8 @@ func (cat *core) unlistedAgents() (agents []string) {
 	for _, a := range cat.agents.Source {
 		id := a.GetInfo().GetId().GetValue()
 		_, known := cat.agents.ByID[id]
-		if known && cat.recovery.Surveyed[a.GetPeerId()] && !cat.hasListed(id) && !cat.volumeIndex.skipped[id] {
+		isAwaited := known && cat.recovery.Surveyed[a.GetPeerId()] && !cat.hasListed(id) && !cat.volumeIndex.skipped[id]
+		if isAwaited && cat.newAgentID(id) == "" {
 			agents = append(agents, id)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"muster/node/frameworks/agents"
 )
 
 // recoverLostCopies brings the data of lost nodes back, on their replacements or as backup.onLoss says.
@@ -42,9 +44,30 @@ func (vol *Volume) recoverLostCopies() {
 // heirOf returns the agent that has taken the host name of a copy's agent, which has left the cluster, or "".
 func (cat *core) heirOf(c *Copy) string {
 	if _, known := cat.agents.ByID[c.Agent]; known {
-		return ""
+		return cat.newAgentID(c.Agent)
 	}
 	return strings.Join(cat.agents.Named(c.Host), "")
+}
+
+// newAgentID returns the ID under which the machine of an unreachable agent has registered again, or "". A restored
+// snapshot can bring back the record of such an agent.
+func (cat *core) newAgentID(agent string) string {
+	old := cat.agents.ByID[agent]
+	if old.State != agents.Unreachable {
+		return ""
+	}
+	for _, other := range cat.agents.Named(old.Host) {
+		if cat.agents.ByID[other].State != agents.Unreachable && cat.areSamePeer(agent, other) {
+			return other
+		}
+	}
+	return ""
+}
+
+// areSamePeer reports whether two agents have registered with the same verified identity.
+func (cat *core) areSamePeer(a, b string) bool {
+	peer := cat.agents.Stored(a).GetPeerId()
+	return peer != "" && peer == cat.agents.Stored(b).GetPeerId()
 }
 
 // isMissingOnHeir reports whether the node that has taken the name of a live directory's node lacks it. A machine that is
