@@ -63,6 +63,11 @@ func (a *App) IsSingleWriter() bool {
 	if a.UpgradeStrategy.MaximumOverCapacity > 0 && (a.ComposeName() != "" || a.Autoscale != nil) {
 		return false
 	}
+	return a.WritesGroupVolume()
+}
+
+// WritesGroupVolume reports whether a definition, which may be nil, has a writable mount of a group volume.
+func (a *App) WritesGroupVolume() bool {
 	return slices.ContainsFunc(a.GroupMounts(), func(m GroupMount) bool { return m.Writable })
 }
 

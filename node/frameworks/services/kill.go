@@ -13,7 +13,7 @@ import (
 //
 // By default, each instance restarts with the same index and volumes. If shrink is set, a deployment scales the
 // services down instead. If wipe is set, the instances' volumes are destroyed, and new instances take over the indexes
-// immediately.
+// immediately. The successor of a task that writes to a group volume still waits for its end.
 func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) ([]Instance, *Deployment, error) {
 	byTask := map[string]*Instance{}
 	for _, id := range ids {
@@ -39,9 +39,11 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 			s.kill(now, i)
 		}
 		s.changed[i.Service] = true
-		if sv := s.services[i.Service]; wipe && i.Resident() {
+		sv := s.services[i.Service]
+		mayBeWriting := !i.Dormant && !i.CutOff() && sv.Active.WritesGroupVolume()
+		if wipe && i.Resident() {
 			sv.volume.Wipe(i)
-		} else if wipe {
+		} else if wipe && !mayBeWriting {
 			sv.deleteInstance(i)
 			sv.keepIndex(i, false)
 		}

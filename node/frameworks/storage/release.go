@@ -85,6 +85,7 @@ func (rel *releases) remove(c *Copy) {
 	}
 
 	rel.setWantsOffers(r, false)
+	rel.wakeSuccessor(r)
 	delete(rel.byAgent[r.agent], r)
 	if len(rel.byAgent[r.agent]) == 0 {
 		delete(rel.byAgent, r.agent)
@@ -105,12 +106,35 @@ func (rel *releases) handleStatus(status *mesos.TaskStatus) {
 	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		rel.report(r, nodeGone)
 	case state.Terminal():
+		rel.wakeSuccessor(r)
 		delete(r.unended, task)
 		rel.setWantsOffers(r, true)
 	default:
 		r.unended[task] = true
 		rel.driver.Track(task, r.Agent) // keep polling the task's state
 		rel.setWantsOffers(r, state != mesos.TaskState_TASK_UNREACHABLE)
+	}
+}
+
+// mayRun reports whether the copy had a task when it was wiped, and that task is not known to have ended.
+func (r *release) mayRun() bool {
+	return len(r.unended) > 0 && !mesos.TaskState(mesos.TaskState_value[r.user.State]).Terminal()
+}
+
+// hasTaskOn reports whether a wiped instance of a service may still be running on an agent.
+func (rel *releases) hasTaskOn(service, agent string) bool {
+	for r := range rel.byAgent[agent] {
+		if r.Service == service && r.mayRun() {
+			return true
+		}
+	}
+	return false
+}
+
+// wakeSuccessor is called before a wiped instance stops holding back its service's launches. See Volume.Exclusion.
+func (rel *releases) wakeSuccessor(r *release) {
+	if vol := rel.volumes[r.Service]; vol != nil && vol.owner != nil && r.mayRun() && len(vol.GroupMounts()) > 0 {
+		vol.owner.RetryLaunches()
 	}
 }
 

@@ -103,8 +103,10 @@ func (vol *Volume) Exclusion(a *definition.App, resident bool) func(*placement.N
 	}
 	user := placement.VolumeUser{App: a, Mounts: vol.mounts, Resident: resident, Own: vol.ownCopies()}
 	homes, single := vol.homesOf(vol.id), a.IsSingleWriter()
+	writes := a.WritesGroupVolume()
 	return func(n *placement.Node) string {
-		if single && len(volumeUser{service: vol}.tasksOn(n.Agent)) > 0 {
+		hasPredecessor := single && len(volumeUser{service: vol}.tasksOn(n.Agent)) > 0
+		if hasPredecessor || (writes && vol.releases.hasTaskOn(vol.id, n.Agent)) {
 			return "its previous task may still be writing to the volume"
 		}
 		why := homes.Exclusion(user, n)
