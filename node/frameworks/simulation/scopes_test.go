@@ -237,9 +237,22 @@ func (w *world) waiveDispensableCopy(v storage.VolumeSet) {
 		a := w.scheduler().App(user)
 		return a != nil && !w.mayStartEmpty(a, v.Agent)
 	}
-	if v.GroupVolume != "" && v.Index >= 0 && !v.Shared && len(v.Users) > 0 && !slices.ContainsFunc(v.Users, waits) {
+	users := slices.Concat(v.Users, w.servicesMounting(v.Service)) // a new leader has not indexed the users yet
+	if v.GroupVolume != "" && v.Index >= 0 && !v.Shared && len(users) > 0 && !slices.ContainsFunc(users, waits) {
 		w.waiveGroupVolume(keyOf(v.Volumes[0].ID), v.Host)
 	}
+}
+
+// servicesMounting returns the services whose definitions mount the group volume with an ID.
+func (w *world) servicesMounting(volume string) (found []string) {
+	for _, id := range w.serviceIDs {
+		for _, m := range w.scheduler().App(id).GroupMounts() {
+			if storage.GroupVolumeID(path.Dir(id), m.Name) == volume {
+				found = append(found, id)
+			}
+		}
+	}
+	return found
 }
 
 // isLostGroupVolume also covers a machine that has left the cluster without being declared gone.
