@@ -19,6 +19,9 @@ import (
 type instants struct {
 	transactions map[uint64]transaction // by each of their writes
 	consents     map[string]*consent    // by service or job
+
+	deleted   [][]uint64 // the contents of the persistent volumes that users have deleted
+	forgotten [][]uint64 // the same, as of the last recovery
 }
 
 // A transaction has one write for each volume of a process, by mountedVolume.name.
@@ -89,12 +92,23 @@ func (w *world) checkInstant(p *process, after uint64) {
 			// Other invariants check that no volume is empty unasked.
 			isEmpty := len(other.content) == 0 || other.content[0] > after
 			write := w.oracle.lastWriteWith(v, other.name)
-			if write > c.until && !isEmpty && !slices.Contains(other.content, write) {
+			if write > c.until && !isEmpty && !slices.Contains(other.content, write) && !w.isForgotten(write, p, other) {
 				w.fail("mixed-instants", "%s starts on %s, where %s lacks write %d of a transaction that %s has",
 					p.id, p.node.name, other.name, write, v.name)
 			}
 		}
 	}
+}
+
+// isForgotten reports whether no recovered leader can know that a process's persistent volume lacks a write. The snapshot
+// has that volume, and the write was made to unrelated data, which a user had deleted before the recovery.
+func (w *world) isForgotten(write uint64, p *process, lacking mountedVolume) bool {
+	if len(p.mounts) == 0 || lacking.id != p.volume().id || !w.knownInstances[p.instance()] {
+		return false
+	}
+	return slices.ContainsFunc(w.oracle.forgotten, func(content []uint64) bool {
+		return slices.Contains(content, write) && content[0] != lacking.content[0]
+	})
 }
 
 func (w *world) hasActiveMoves() bool {

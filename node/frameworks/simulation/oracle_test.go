@@ -110,6 +110,9 @@ func (w *world) checkErasure(v *volume, how string) {
 	if v.writes > 0 && !w.oracle.deletable[v.instance] {
 		w.fail("data-lost", "volume %s is %s with %d acknowledged writes", v.id, how, v.writes)
 	}
+	if v.writes > 0 {
+		w.oracle.deleted = append(w.oracle.deleted, v.content)
+	}
 }
 
 // waive records that a user has allowed the matching slots to continue with other data.

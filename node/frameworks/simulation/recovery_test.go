@@ -43,6 +43,7 @@ func (w *world) recoverState() {
 	w.jobs.write(must(jobs.Recover(w.wallClock(), w.registry))...)
 	clear(w.oracle.deletable)
 	w.oracle.restored = true
+	w.oracle.forgotten = w.oracle.deleted
 	w.markForks()
 	w.elect()
 	w.recordKnownVolumes()
