@@ -156,9 +156,6 @@ func (w *world) finishData() {
 		w.reuniteProject()
 		w.followObstacles()
 		for _, id := range w.serviceIDs {
-			if w.awaitsFile(id) {
-				continue
-			}
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)
 			if len(w.processesOf(id)) != status.Ready || exists && status.Ready != status.App.Instances {
 				return "the processes differ from the definition" + w.status([]string{id})
@@ -201,7 +198,7 @@ func (w *world) wipeLost() {
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.volumes[v.Volumes[0].ID] != nil })
 		if w.isLostGroupVolume(v) && !w.wipesWhenLost(v) {
 			w.attachAnyCopy(v)
-		} else if v.Index >= 0 && ((!exists && v.GroupVolume == "") || v.State == storage.Lost) {
+		} else if v.Index >= 0 && ((!exists && v.GroupVolume == "") || v.State == storage.Lost || w.wipesWhenLost(v)) {
 			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
 		}
 	}

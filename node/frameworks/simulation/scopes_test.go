@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/recovery"
+	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
@@ -260,16 +261,10 @@ func (w *world) isLostGroupVolume(v storage.VolumeSet) bool {
 	return v.GroupVolume != "" && v.Index >= 0 && (v.State == storage.Lost || w.deadAgents[v.Agent])
 }
 
-// wipesWhenLost reports whether the simulated user gives up a lost group volume, so that its users start empty.
+// wipesWhenLost reports whether the simulated user gives up a lost group volume, so that its users start empty. The
+// cluster must have reported the loss.
 func (w *world) wipesWhenLost(v storage.VolumeSet) bool {
-	return v.State == storage.Lost && len(w.completeCopiesOf(v)) == 0
-}
-
-// awaitsFile reports whether a service needs a group volume whose data is lost, and that has no copy to replace it with.
-// The simulated user has no file to restore it from.
-func (w *world) awaitsFile(service string) bool {
-	return slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
-		return w.isLostGroupVolume(v) && !w.wipesWhenLost(v) && slices.Contains(v.Users, service) &&
-			len(w.completeCopiesOf(v)) == 0
-	})
+	namesVolume := func(p driver.Problem) bool { return p.ID == v.Service }
+	isReported := v.State == storage.Lost || slices.ContainsFunc(w.scheduler().Storage().DegradedVolumes(), namesVolume)
+	return w.isLostGroupVolume(v) && isReported && len(w.completeCopiesOf(v)) == 0
 }

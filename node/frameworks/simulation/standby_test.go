@@ -133,7 +133,7 @@ func (w *world) pendingStandby() string {
 	all := w.scheduler().Storage().Volumes(nil)
 	for _, set := range all {
 		a := w.scheduler().Storage().App(set.Service)
-		if a == nil || set.State != storage.InUse || slices.ContainsFunc(set.Users, w.awaitsFile) {
+		if a == nil || set.State != storage.InUse {
 			continue
 		}
 		copies := slices.DeleteFunc(slices.Clone(all), func(c storage.VolumeSet) bool {

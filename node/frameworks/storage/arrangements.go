@@ -284,6 +284,9 @@ func (cat *Catalog) DegradedVolumes() (out []driver.Problem) {
 		for _, live := range vol.liveCopies() {
 			var reason string
 			switch a := vol.group.arrangements[live.ID()]; {
+			case !live.IsLost() && vol.isMissingOnHeir(live):
+				remedy := cat.explainLoss(vol, live).Remedy
+				reason = "is missing on " + live.Host + ", which has a new agent ID: " + remedy
 			case a == nil || live.IsLost() || live.unreachable:
 			case a.left > 0 || a.superseded:
 				reason = fmt.Sprintf("has moved since the cluster's records were saved: run `muster volume recover %s "+

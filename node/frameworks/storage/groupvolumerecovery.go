@@ -88,7 +88,7 @@ func (cat *Catalog) forgetLostCopy(vol *Volume, live *Copy) error {
 	if claim := vol.claim(); claim != nil {
 		return invalid("/", "this is the volume of %s: %s", describeClaim(claim), vol.howToStartEmpty(live.Index))
 	}
-	if !live.IsLost() {
+	if !live.IsLost() && !vol.isMissingOnHeir(live) {
 		return invalid("/", "this is the live copy of a group volume, on %s: delete it with `muster volume rm %s`, or "+
 			"remove the node first if it is lost", live.Host, path.Join(vol.group.Group, vol.group.Name))
 	}
