@@ -34,6 +34,15 @@ type State struct {
 
 	PrunedLayers map[string]bool `json:"-"` // IDs of the writable layers whose records were deleted in this term
 	Running      map[string]bool `json:"-"` // IDs of the recorded tasks that nodes have reported in this term
+	OtherWriters []OtherWriter   `json:"-"` // as nodes have reported them in this term
+}
+
+// An OtherWriter is a running task of one of OtherFrameworks that writes to volumes.
+type OtherWriter struct {
+	Framework    string
+	Service      string
+	Host         string
+	GroupVolumes []string // names in the service's group
 }
 
 // Node is the stored record of a node that has reported its inventory, or is expected to.

@@ -106,8 +106,11 @@ func (rec *recoverer) describeAwaited() (out []recovery.Difference) {
 	}
 	for _, id := range r.OtherFrameworks {
 		d := recovery.NewDifference(recovery.OtherFramework, id, "instances run under the unknown framework %s", id)
-		d.Remedy = "create their services again, then run `muster framework rm " + id + "` to restart them on their data"
-		d.Discard, d.OnDiscard = "remove this notice", func(time.Time) {
+		d.Remedy = "create their services again, run `muster framework rm " + id + "`, and discard this when its tasks " +
+			"have stopped; until then, no task starts on their volumes"
+		d.Discard = "let tasks start on those volumes, even if that framework's tasks still write to them"
+		d.OnDiscard = func(time.Time) {
+			r.OtherWriters = slices.DeleteFunc(r.OtherWriters, func(w recovery.OtherWriter) bool { return w.Framework == id })
 			r.OtherFrameworks = slices.DeleteFunc(r.OtherFrameworks, func(other string) bool { return other == id })
 			rec.write(recoveryKey, r)
 		}

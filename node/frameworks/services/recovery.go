@@ -130,6 +130,7 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 	s.storage.Begin(now)
 	for all := s.policy.Inventories(); s.recount.read < len(all); s.recount.read++ {
 		s.survey(now, all[s.recount.read])
+		s.recoverer.recordOtherWriters(all[s.recount.read])
 		if s.recount.open == 0 { // do not wait an hour for the next count
 			s.timers.Stop(s.recount.timer)
 			s.recount.timer = s.timers.Schedule(now.Add(agents.PollInterval), func() { s.recount.timer = nil })

@@ -73,6 +73,29 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 	}
 }
 
+// recordOtherWriters lets the catalog hold the volumes of the tasks that this scheduler cannot stop. Each leader finds
+// them again, because a node registers before any task starts on it.
+func (rec *recoverer) recordOtherWriters(inventory placement.Inventory) {
+	r := rec.current
+	if len(r.OtherFrameworks) == 0 || rec.agentTable.Gone()[inventory.Node.Agent] {
+		return
+	}
+
+	before := len(r.OtherWriters)
+	for _, i := range inventory.Instances {
+		writes := len(i.Volumes) > 0 || len(i.WrittenGroupVolumes) > 0
+		if i.Running && writes && slices.Contains(r.OtherFrameworks, i.Framework) {
+			r.OtherWriters = append(r.OtherWriters, recovery.OtherWriter{
+				Framework: i.Framework, Service: placement.ServiceOf(i.Instance), Host: inventory.Node.Host,
+				GroupVolumes: i.WrittenGroupVolumes,
+			})
+		}
+	}
+	if len(r.OtherWriters) > before {
+		rec.reconsiderServices()
+	}
+}
+
 // recordSighting stores a new sighting, and has the catalog correct the records that it disproves.
 func (s *Scheduler) recordSighting(now time.Time, f *recovery.Sighting) {
 	if !f.Resident() {

@@ -3,7 +3,6 @@ package simulation
 import (
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"testing"
 
 	"muster/node/frameworks/recovery"
@@ -54,9 +53,6 @@ func (p *process) mountedVolumes() (all []mountedVolume) {
 
 // recordTransaction records that a process has made all writes after the given serial number together.
 func (w *world) recordTransaction(p *process, after uint64) {
-	if w.hasLostItsIndex(p) {
-		return
-	}
 	t := transaction{}
 	for _, v := range p.mountedVolumes() {
 		if n := len(v.content); n > 0 && v.content[n-1] > after {
@@ -64,17 +60,6 @@ func (w *world) recordTransaction(p *process, after uint64) {
 			w.oracle.transactions[v.content[n-1]] = t
 		}
 	}
-}
-
-// hasLostItsIndex reports whether a user has given a running process's persistent volume to another index. Its writes are
-// then no part of the data of the slot that it was launched for.
-func (w *world) hasLostItsIndex(p *process) bool {
-	if len(p.mounts) == 0 || p.serial >= w.oracle.line(p.slot()).waived {
-		return false
-	}
-	return slices.ContainsFunc(w.scheduler().Storage().Volumes(nil), func(v storage.VolumeSet) bool {
-		return v.Instance == p.instance() && v.Index >= 0 && strconv.Itoa(v.Index) != p.index()
-	})
 }
 
 // checkInstant checks the data that a process has found at its start. It has made the writes after the given serial

@@ -136,7 +136,9 @@ func (w *world) finishData() {
 	w.checkReplacementsRestored()
 	w.await("converge", func() string {
 		w.restoreNodes()
-		w.tearDownOtherFrameworks()
+		if w.tearDownOtherFrameworks() {
+			return "tasks of an unknown framework are running"
+		}
 		if pending := w.pendingMove(); pending != "" {
 			return pending
 		}
@@ -182,14 +184,17 @@ func (w *world) nextDifference(all []recovery.Difference) recovery.Difference {
 	return open[max(slices.IndexFunc(open, hasAction), 0)]
 }
 
-func (w *world) tearDownOtherFrameworks() {
+// tearDownOtherFrameworks reports whether any of them still has a process.
+func (w *world) tearDownOtherFrameworks() (found bool) {
 	for _, n := range w.nodes {
 		for _, p := range n.processes {
 			if id := p.framework.GetId().GetValue(); id != w.services.id && id != w.jobs.id {
 				(&framework{w: w, id: id}).tearDown()
+				found = found || p.alive()
 			}
 		}
 	}
+	return found
 }
 
 // wipeLost wipes the instances that wait for volumes which are lost. A lost group volume is replaced with a copy.

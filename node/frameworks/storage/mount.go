@@ -2,9 +2,11 @@ package storage
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"muster/node/frameworks/instance"
+	"muster/node/frameworks/recovery"
 )
 
 // HoldCause classifies the reasons for which no task may start.
@@ -14,6 +16,7 @@ type HoldCause int
 const (
 	NoHold      HoldCause = iota
 	Switching             // a move has stopped the index, and is about to give it another copy
+	OtherWriter           // after a restored snapshot, a task of an unknown framework may write to it
 	InDoubt               // after a restored snapshot, another copy may have the current data
 	Searching             // the index has no copy, but may have backups
 	CopyLost              // its node is gone, so it needs a restore, a recovery or a wipe
@@ -32,6 +35,9 @@ func (vol *Volume) MayMount(index int) Hold {
 	live := vol.liveAt(index)
 	if m := vol.activeMove(index); m != nil && (m.HasReached(Stopping) || (vol.isDirectory && live.IsLost())) {
 		return Hold{Switching, "is being moved or restored"}
+	}
+	if why := vol.describeOtherWriter(); why != "" {
+		return Hold{OtherWriter, why}
 	}
 	if why := vol.doubtAbout(index); why != "" {
 		if vol.isDirectory {
@@ -53,6 +59,29 @@ func (vol *Volume) MayMount(index int) Hold {
 		}
 	}
 	return Hold{}
+}
+
+// describeOtherWriter names a task that may write to the volume, and that no scheduler can stop. It returns "" if there
+// is none. All indexes wait for it, because an attach can give its data or its index to another.
+func (vol *Volume) describeOtherWriter() string {
+	if vol.recovery == nil {
+		return ""
+	}
+	for _, w := range vol.recovery.OtherWriters {
+		isThis := func(name string) bool { return GroupVolumeID(path.Dir(w.Service), name) == vol.id }
+		if w.Service != vol.id && !slices.ContainsFunc(w.GroupVolumes, isThis) {
+			continue
+		}
+
+		why := fmt.Sprintf("may still be in use on %s, by a task of an unknown framework: run `muster framework rm %s`, "+
+			"and when that task has stopped, `muster cluster recovery discard %s`",
+			w.Host, w.Framework, recovery.DifferenceID(recovery.OtherFramework, w.Framework))
+		if vol.isDirectory {
+			return why
+		}
+		return "its data " + why
+	}
+	return ""
 }
 
 const awaitsFirstRestore = "has backups but no data: see `muster status`"
