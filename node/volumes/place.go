@@ -131,7 +131,7 @@ func (p *place) prune(ctx context.Context, written backups.Backup) error {
 		err = fmt.Errorf("the listing of %s lacks the new backup", p.directory)
 	}
 	if err == nil {
-		err = p.deleteExpired(ctx, backups.Expired(all, written, p.Keep))
+		err = p.deleteExpired(ctx, backups.Expired(all, written, p.Keep, p.Since))
 	}
 	if err != nil {
 		return fmt.Errorf("failed to delete old backups: %w", err)

@@ -133,7 +133,8 @@ func (c *volumeCall) storeArchive(states []capture, taken time.Time) wire.Result
 
 	for n, part := range slices.Backward(parts) { // the first is last, because references keep its file
 		if part.Store != nil && c.Store.Scheduled {
-			for _, old := range backups.Expired(c.w.backupsOf(part.Service), written[n].Backup, part.Store.Keep) {
+			all := c.w.backupsOf(part.Service)
+			for _, old := range backups.Expired(all, written[n].Backup, part.Store.Keep, part.Store.Since) {
 				c.w.deleteArchive(old)
 			}
 		}

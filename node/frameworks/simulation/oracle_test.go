@@ -18,6 +18,7 @@ type oracle struct {
 	lines     map[slot]*line
 	deletable map[string]bool   // instances whose volumes a user has deleted by name since the last recovery
 	rewound   map[string]uint64 // when a user may last have returned each service to older data
+	chosen    map[string]bool   // services for which a user has confirmed a conflict
 	forced    map[string]bool   // moves for which a user has accepted a damaged copy
 	restored  bool              // the state has been recovered
 	instants
@@ -36,7 +37,7 @@ type line struct {
 func newOracle() *oracle {
 	return &oracle{
 		lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]uint64{},
-		forced:   map[string]bool{},
+		forced: map[string]bool{}, chosen: map[string]bool{},
 		instants: instants{transactions: map[uint64]transaction{}, consents: map[string]*consent{}},
 	}
 }
@@ -208,6 +209,9 @@ func (w *world) markForks() {
 	}
 
 	now := w.nextSerial()
+	for service := range w.oracle.chosen {
+		w.oracle.rewound[service] = now
+	}
 	for _, l := range w.groupLines {
 		if l.bypassed {
 			l.free = true

@@ -117,16 +117,26 @@ func (w *world) resolve(now time.Time, d recovery.Difference, confirm bool) {
 		for _, v := range w.scheduler().Storage().Volumes(nil) {
 			if namesGroupVolume(v) {
 				w.forkGroupVolumes()
-				w.oracle.rewound[v.Service] = w.nextSerial()
+				w.recordChoice(v.Service, d, confirm)
 			}
 		}
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
 			w.waiveIndex(id, -1)
-			w.oracle.rewound[id] = w.nextSerial()
+			w.recordChoice(id, d, confirm)
 		}
 	}
 	_, err := w.scheduler().ResolveDifference(now, d.ID, confirm, w.machines())
 	w.checkRejection(err)
+}
+
+// recordChoice is called when a user resolves a difference about a volume's data. Confirming a conflict gives up no
+// backup, until a restored snapshot lacks that choice.
+func (w *world) recordChoice(service string, d recovery.Difference, confirm bool) {
+	if d.Kind == recovery.Conflict && confirm {
+		w.oracle.chosen[service] = true
+	} else {
+		w.oracle.rewound[service] = w.nextSerial()
+	}
 }
 
 // finishData checks that the remedies in the report get every service running again.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -78,6 +79,21 @@ func (bs *backupSchedule) followAttach(now time.Time, vol *Volume, live *Copy, i
 		}
 	}
 	bs.startBranch(now, vol, index, b)
+}
+
+// followChoice is called when a user has chosen the live copy in a conflict. The backups so far may have writes that it
+// lacks, so retention must leave them alone.
+func (bs *backupSchedule) followChoice(now time.Time, vol *Volume, live *Copy) {
+	bs.followAttach(now, vol, live, live.Index)
+}
+
+// suggestBackups completes the remedy for a live copy that may be outdated.
+func (vol *Volume) suggestBackups(live *Copy) string {
+	if !vol.hasBackups() {
+		return ""
+	}
+	return fmt.Sprintf("; if that data is lost, `muster volume backups %s` may list a newer backup than this copy: "+
+		"run `muster volume restore %[1]s NAME.tar.zst --index %d`", vol.id, live.Index)
 }
 
 // startBranch makes a branch the live one of an index, and its backup due.

@@ -100,10 +100,11 @@ func (cat *Catalog) describeLeftCopy(vol *Volume, live *Copy) recovery.Differenc
 	d := recovery.NewDifference(recovery.Conflict, live.ID(),
 		"the copy %s on %s belonged to %s, which has switched volumes since",
 		CopyID(live.ID()), live.Host, cat.PlainNames(vol.id))
-	d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover`"
+	d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover`" +
+		vol.suggestBackups(live)
 	d.Confirm = "use this copy, although it may be outdated"
-	d.OnConfirm = func(time.Time) error {
-		cat.keepLiveCopy(vol, live)
+	d.OnConfirm = func(now time.Time) error {
+		cat.keepLiveCopy(now, vol, live)
 		return nil
 	}
 	return d
@@ -147,7 +148,8 @@ func (cat *Catalog) describeFallbackCopy(vol *Volume, live *Copy, c *Copy) recov
 }
 
 // keepLiveCopy records that a user wants a live copy that its users have left.
-func (cat *Catalog) keepLiveCopy(vol *Volume, live *Copy) {
+func (cat *Catalog) keepLiveCopy(now time.Time, vol *Volume, live *Copy) {
+	cat.backups.followChoice(now, vol, live)
 	cat.standbys.retain(vol, vol.followersOf(live.ID())...) // they may be newer
 	live.generation = generation.Resumed(vol.evidenceFor(live).generation)
 	if _, listed := vol.group.listed[live.ID()]; listed {
@@ -198,7 +200,9 @@ func (cat *Catalog) switchToChosenCopy(now time.Time, c *Copy) *Move {
 		c.generation = max(c.generation, other.generation)
 		vol.dismiss(other)
 	}
-	return cat.mover.switchToFoundCopy(now, vol, vol.liveAt(c.Index), c)
+	m := cat.mover.switchToFoundCopy(now, vol, vol.liveAt(c.Index), c)
+	cat.backups.followChoice(now, vol, c)
+	return m
 }
 
 // checkNoConflict keeps a recovery from choosing an older copy while tasks have used one that the records lack.

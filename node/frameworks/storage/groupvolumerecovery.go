@@ -134,7 +134,7 @@ func (cat *Catalog) relocateByRequest(
 	}
 	if agent == live.Agent && left { // its move had not finished
 		live.generation = max(live.generation, a.left)
-		cat.keepLiveCopy(vol, live)
+		cat.keepLiveCopy(now, vol, live)
 		return &Move{
 			Service: vol.id, Index: live.Index, Kind: Recovery, Phase: Switched, Agent: agent,
 			Host: live.Host,

@@ -32,9 +32,11 @@ func (cat *Catalog) describeConflict(vol *Volume, c *Copy, machines []placement.
 	d := recovery.NewDifference(recovery.Conflict, c.id, "%s on %s (generation %d) ", c.id, c.Host, e.generation)
 	if c.hasIndex() && !(c.isSpare() && e.inUse) {
 		d.What += fmt.Sprintf("belonged to instance %d, which has switched volumes since", c.Index)
-		d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover`"
+		d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover`" +
+			vol.suggestBackups(c)
 		d.Confirm = fmt.Sprintf("use these volumes for instance %d, although they may be outdated", c.Index)
-		d.OnConfirm = func(time.Time) error {
+		d.OnConfirm = func(now time.Time) error {
+			cat.backups.followChoice(now, vol, c)
 			vol.accept(c)
 			return nil
 		}

@@ -11,14 +11,19 @@ import (
 // Expired returns the backups that retention deletes after one was written. all is a result of ForService. Only
 // scheduled backups of the same instance and lineage expire. The written one never does, even if the clock was set
 // back. Nothing expires unless it is listed as verified, and only verified backups count toward keep.
-func Expired(all []Backup, written Backup, keep int) (expired []Backup) {
+//
+// No backup expires that was taken up to since, which may be zero. The instance has then returned to other data, so
+// such a backup may have writes that all later ones lack.
+func Expired(all []Backup, written Backup, keep int, since time.Time) (expired []Backup) {
 	if keep <= 0 || written.Lineage == "" || !ContainsVerified(all, written) {
 		return nil
 	}
 	kept := 1
 	for _, b := range slices.Backward(all) {
+		isOwn := b.Lineage == written.Lineage && b.Index == written.Index && b.Time.After(since)
 		switch {
-		case b.Lineage != written.Lineage || b.Index != written.Index || b.Manual || b.Name() == written.Name():
+		case !isOwn || b.Manual || b.Name() == written.Name():
+			continue
 		case kept >= keep:
 			expired = append(expired, b)
 		case b.Verified:

@@ -42,12 +42,19 @@ func TestExpiredKeepsTwoVerifiedBackupsAndAllForeignOnes(t *testing.T) {
 		{"a a a au", 4, "[]"},
 	} {
 		all, days := listOf(c.list), []int{}
-		for _, b := range Expired(all, all[c.written-1], 2) {
+		for _, b := range Expired(all, all[c.written-1], 2, time.Time{}) {
 			days = append(days, b.Time.Day())
 		}
-		if got := fmt.Sprint(days); got != c.want || Expired(all, all[c.written-1], 0) != nil {
+		if got := fmt.Sprint(days); got != c.want || Expired(all, all[c.written-1], 0, time.Time{}) != nil {
 			t.Errorf("%s: the days %s expire, want %s, and none without a limit", c.list, got, c.want)
 		}
+	}
+}
+
+func TestExpiredKeepsBackupsOfAbandonedData(t *testing.T) {
+	all := listOf("a a a a a")
+	if got := Expired(all, all[4], 1, all[2].Time); len(got) != 1 || got[0] != all[3] {
+		t.Errorf("%v expire, want only the fourth backup", got)
 	}
 }
 

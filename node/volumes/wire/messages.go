@@ -130,7 +130,7 @@ type Store struct {
 	Node        string `json:"node,omitempty"`    // the instance's host name, if the service is global
 	Lineage     string `json:"lineage,omitempty"` // limits the choice of the latest backup
 
-	Since time.Time `json:"since,omitzero"` // earlier backups of other volumes cause no warning
+	Since time.Time `json:"since,omitzero"` // earlier backups do not expire, and cause no warning
 	// OtherDisk makes a Backup only report SameDisk, if Location is on the disk of the volumes.
 	OtherDisk bool `json:"otherDisk,omitempty"`
 }
