@@ -337,7 +337,7 @@ func (w *world) namedCopies(d recovery.Difference) []storage.VolumeSet {
 }
 
 // recoverNamedCopy attaches the copy of a group volume that the remedy of a difference names, if any. It adds
-// --single-volume if the rejection suggests that.
+// --single-volume or --force if an error suggests that.
 func (w *world) recoverNamedCopy(d recovery.Difference) {
 	w.withWriters(func(b *batch) error {
 		for _, v := range w.namedCopies(d) {
@@ -345,13 +345,26 @@ func (w *world) recoverNamedCopy(d recovery.Difference) {
 				continue
 			}
 			w.forkGroupVolumes()
-			err := w.attachCopy(b.now, v, restore.AttachRequest{Index: v.CopyOf})
+			r := restore.AttachRequest{Index: v.CopyOf}
+			if w.failureSuggestsForce(v) {
+				r.OnDamage = protection.AcceptDamage
+			}
+			err := w.attachCopy(b.now, v, r)
 			if isUnmatchedCopy(err) {
-				return w.attachCopy(b.now, v, restore.AttachRequest{Index: v.CopyOf, SingleVolume: true})
+				r.SingleVolume = true
+				return w.attachCopy(b.now, v, r)
 			}
 			return err
 		}
 		return nil
+	})
+}
+
+// failureSuggestsForce reports whether a move from a copy has failed, and has printed a command with --force.
+func (w *world) failureSuggestsForce(v storage.VolumeSet) bool {
+	return slices.ContainsFunc(w.scheduler().Storage().Moves(), func(m storage.Move) bool {
+		return m.Phase == storage.Failed && strings.Contains(m.Error, storage.CopyID(v.Instance)) &&
+			strings.Contains(m.Error, "--force")
 	})
 }
 
