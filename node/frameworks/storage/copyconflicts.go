@@ -110,7 +110,7 @@ func (cat *Catalog) describeLeftCopy(vol *Volume, live *Copy) recovery.Differenc
 	return d
 }
 
-// fallbackFor returns the newest retained copy, if the node of the live copy lacks it or cannot adopt it. A user has
+// fallbackFor returns the newest other copy, if the node of the live copy lacks it or cannot adopt it. A user has
 // then dismissed all used copies, or a move has not installed its target. Used copies come before complete ones.
 func (vol *Volume) fallbackFor(live *Copy) (newest *Copy) {
 	if !vol.keepsFailing(live) || (!live.IsProvisional() && !vol.group.arrangements[live.ID()].missing) {
@@ -126,13 +126,30 @@ func (vol *Volume) fallbackFor(live *Copy) (newest *Copy) {
 			newest = c
 		}
 	}
+	if newest == nil {
+		return nil
+	}
+	return vol.preferStandby(live, newest)
+}
+
+// preferStandby returns the newest standby copy of a live one, unless another copy may have later data.
+func (vol *Volume) preferStandby(live, other *Copy) *Copy {
+	if other.generation > live.Generation() {
+		return other
+	}
+	newest := other
+	for _, c := range vol.followersOf(live.ID()) {
+		if c.state == stateStandby && (newest.Undated || c.Time.After(newest.Time)) {
+			newest = c
+		}
+	}
 	return newest
 }
 
 func (cat *Catalog) describeFallbackCopy(vol *Volume, live *Copy, c *Copy) recovery.Difference {
 	id := c.ID()
 	d := recovery.NewDifference(recovery.Conflict, live.ID(),
-		"%s is unavailable on %s: %s; its newest retained copy is %s on %s",
+		"%s is unavailable on %s: %s; its newest other copy is %s on %s",
 		cat.PlainNames(vol.id), live.Host, vol.group.arrangements[live.ID()].problem, CopyID(id), c.Host)
 	d.Remedy = "choose a copy from `muster volume list`, as in " + AttachCommand(id, live.Index)
 	if c.generation == 0 {
