@@ -345,8 +345,8 @@ func (w *world) recoverNamedCopy(d recovery.Difference) {
 				continue
 			}
 			w.forkGroupVolumes()
-			r := restore.AttachRequest{Index: v.CopyOf}
-			if w.failureSuggestsForce(v) {
+			r := restore.AttachRequest{Index: v.CopyOf, SingleVolume: w.failureSuggests(v, "--single-volume")}
+			if w.failureSuggests(v, "--force") {
 				r.OnDamage = protection.AcceptDamage
 			}
 			err := w.attachCopy(b.now, v, r)
@@ -360,11 +360,11 @@ func (w *world) recoverNamedCopy(d recovery.Difference) {
 	})
 }
 
-// failureSuggestsForce reports whether a move from a copy has failed, and has printed a command with --force.
-func (w *world) failureSuggestsForce(v storage.VolumeSet) bool {
+// failureSuggests reports whether a move from a copy has failed, and has printed a command with a flag.
+func (w *world) failureSuggests(v storage.VolumeSet, flag string) bool {
 	return slices.ContainsFunc(w.scheduler().Storage().Moves(), func(m storage.Move) bool {
 		return m.Phase == storage.Failed && strings.Contains(m.Error, storage.CopyID(v.Instance)) &&
-			strings.Contains(m.Error, "--force")
+			strings.Contains(m.Error, flag)
 	})
 }
 
