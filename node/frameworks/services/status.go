@@ -85,9 +85,9 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 	if before.State != i.State || (u.stable(i) && !u.stable(&before)) {
 		u.recordProgress(u.now)
 	}
-	if !i.Unreachable.IsZero() && i.Started.IsZero() {
-		// The launch may have been lost, so the agent would never report the task. The leader does that when the agent
-		// returns, unless it has failed over or evicted the task from its limited list.
+	if !i.Unreachable.IsZero() && (i.Started.IsZero() || u.recoverer.current != nil) {
+		// The launch may have been lost, or the task may have ended before a snapshot was restored. The agent would then
+		// never report it. The leader does that when the agent returns, but only for the tasks in its limited list.
 		u.track(i, i.TaskIDs())
 	}
 	if before.State != i.State && len(i.Members) == 0 {
