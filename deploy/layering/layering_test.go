@@ -490,7 +490,8 @@ func TestStorageImportsNoScheduler(t *testing.T) {
 		}
 		checked++
 		for _, i := range s.imports {
-			if below(i, "muster/node/frameworks/services") || below(i, "muster/node/frameworks/jobs") {
+			isScheduler := func(name string) bool { return below(i, "muster/node/frameworks/"+name) }
+			if slices.ContainsFunc([]string{"services", "jobs", "kubernetes"}, isScheduler) {
 				t.Errorf("%s imports %s, but storage must not depend on a scheduler", s.file, i)
 			}
 		}

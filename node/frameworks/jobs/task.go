@@ -147,7 +147,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	case isLost(state):
 		t.Lost, t.Killed, r.awaitUntil = true, time.Time{}, time.Time{} // a KILL cannot have reached the lost task
 		s.endTask(r, t, Failed, unreachableMessage)
-	case state.Terminal() && !t.Killed.IsZero() && r.Result == "": // see breakDeadlock
+	case state.Terminal() && !t.Killed.IsZero() && r.Result == "": // the scheduler has killed it, but the run continues
 		s.relaunchInterruptedTask(r, t)
 	case state.Terminal():
 		t.Failures += oneIf(!endedWithNode(status))

@@ -76,7 +76,11 @@ func (rec *recoverer) adoptSighting(
 		sv.resumeGlobalMode()
 		sv.setCount(len(indexes)) // the service was scaled up, and no user has changed it since the recovery
 	}
-	f.Verdict, f.Adopted, f.Unmatched = recovery.Decided, true, sv.Active.IsGlobal()
+	if !f.Resident() { // the catalog has stored its verdict on any other
+		f.Verdict = recovery.Decided
+	}
+	f.Adopted = true
+	f.Unmatched = sv.Active.IsGlobal()
 	rec.storeSighting(f)
 }
 

@@ -74,13 +74,13 @@ func (sv *Service) expectEmptyStart(i *Instance) {
 // recordEmptyStart updates the records when an instance with volumes is launched.
 func (p placer) recordEmptyStart(i *Instance) {
 	p.deleteEmptyStart(i.ID()) // the volumes have returned
-	if p.global != nil && p.volume.CopyOf(i).IsProvisional() && p.global.unawaited[i.Host] != nil {
+	if p.global != nil && p.volume.StatusOf(i).Provisional && p.global.unawaited[i.Host] != nil {
 		p.expectEmptyStart(p.global.unawaited[i.Host])
 	}
 	for id, e := range p.emptyStarts {
 		switch replaces := p.global == nil && e.Index == i.Index || p.global != nil && e.Host == i.Host; {
 		case !replaces || e.NewHost != "":
-		case p.volume.CopyOf(i).IsProvisional():
+		case p.volume.StatusOf(i).Provisional:
 			e.Index, e.NewHost, e.Time = i.Index, i.Host, p.now
 			p.storeEmptyStart(e)
 		default: // a user has restored or attached data

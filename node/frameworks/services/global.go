@@ -110,7 +110,7 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 		slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
 			return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.Resident(), a.Resident()),
 				cmp.Compare(u.availability(b), u.availability(a)),
-				cmp.Compare(u.volume.CopyOf(b).Generation(), u.volume.CopyOf(a).Generation()))
+				cmp.Compare(u.volume.StatusOf(b).Generation, u.volume.StatusOf(a).Generation))
 		})
 	}
 	for _, i := range instances {

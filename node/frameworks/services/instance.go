@@ -162,4 +162,4 @@ func (s *state) kill(now time.Time, i *Instance) {
 func seconds(s float64) time.Duration { return definition.Duration(s) }
 
 // isLost reports whether an instance has volumes on a node that is gone.
-func (sv *Service) isLost(i *Instance) bool { return sv.volume.CopyOf(i).IsLost() }
+func (sv *Service) isLost(i *Instance) bool { return sv.volume.StatusOf(i).Lost }

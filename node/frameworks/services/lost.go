@@ -70,7 +70,7 @@ func (sv *Service) onMissingNodes(awaited bool) map[string]*Instance {
 		if missing && awaited == (sv.isLost(i) || sv.waitsIfLost(i)) {
 			// An attach leaves a spare behind.
 			if other := found[i.Host]; other == nil ||
-				sv.volume.CopyOf(i).Generation() >= sv.volume.CopyOf(other).Generation() {
+				sv.volume.StatusOf(i).Generation >= sv.volume.StatusOf(other).Generation {
 				found[i.Host] = i
 			}
 		}

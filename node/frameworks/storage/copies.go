@@ -82,7 +82,7 @@ func volumeSetOf(c *Copy) VolumeSet {
 }
 
 // Describe returns the report of an instance's volumes.
-func (vol *Volume) Describe(i *instance.Instance) VolumeSet { return volumeSetOf(vol.CopyOf(i)) }
+func (vol *Volume) Describe(i *instance.Instance) VolumeSet { return volumeSetOf(vol.copyOf(i)) }
 
 func unusedSet(c *Copy, state string, index int) VolumeSet {
 	return VolumeSet{

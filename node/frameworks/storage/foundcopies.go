@@ -21,6 +21,8 @@ func (cat *Catalog) RecallCopy(now time.Time, id, host string, copyGeneration ui
 	switch _, holder := cat.mover.withSecondary(id); {
 	case vol == nil || vol.group == nil || vol.live.Len() == 0:
 		return invalid("/", "the volume of this copy is not in use: run `muster volume undelete NAME` instead")
+	case copyGeneration > maxReportedGeneration:
+		return invalid("/generation", "%d is not the generation of a copy", copyGeneration)
 	case len(agents) != 1:
 		return invalid("/host", "%q is not the host name of one node", host)
 	case cat.releases.byID[id] != nil || cat.liveByID(id) != nil || (holder != nil && known == nil):

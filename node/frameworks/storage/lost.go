@@ -20,7 +20,7 @@ func (vol *Volume) hasBackups() bool {
 	return vol.latest() != nil && vol.latest().Backup != nil && vol.latest().IsResident()
 }
 
-// replacementOf looks up the replacement of an instance's node. See placement.Members.
+// replacementOf looks up the replacement of a copy's node. See placement.Members.
 func (cat *core) replacementOf(c *Copy) (successor string, declared bool) {
 	if c.Agent == instance.UnknownAgent {
 		return "", false
@@ -28,7 +28,7 @@ func (cat *core) replacementOf(c *Copy) (successor string, declared bool) {
 	return cat.policy.Replacement(c.Agent, c.Host)
 }
 
-// successorOf returns the agent that has replaced an instance's node, or "".
+// successorOf returns the agent that has replaced a copy's node, or "".
 func (cat *core) successorOf(c *Copy) string {
 	successor, _ := cat.replacementOf(c)
 	return successor
@@ -131,13 +131,13 @@ func (vol *Volume) restoresOnLoss() bool {
 // RestoresByItself reports whether a lost instance's data should be restored without a user, on a node that has replaced
 // its machine or on any other.
 func (vol *Volume) RestoresByItself(i *instance.Instance, onReplacement bool) bool {
-	return vol.restoresAutomatically(vol.CopyOf(i), onReplacement) && !vol.isSetInDoubt(i.Index)
+	return vol.restoresAutomatically(vol.copyOf(i), onReplacement) && !vol.isSetInDoubt(i.Index)
 }
 
 // RestoreRequest returns the request for the node on which a lost instance of a replicated service is restored.
 func (vol *Volume) RestoreRequest(i *instance.Instance) *placement.Request {
 	r := vol.moveRequest(i.Index, "-")
-	beside, successor := vol.agentOfCompanions(i.Index), vol.successorOf(vol.CopyOf(i))
+	beside, successor := vol.agentOfCompanions(i.Index), vol.successorOf(vol.copyOf(i))
 	r.Exclude = func(agent string) string {
 		if beside != "" && agent != beside {
 			return "the volumes that it must run with are on another node"
@@ -152,7 +152,7 @@ func (vol *Volume) RestoreRequest(i *instance.Instance) *placement.Request {
 
 // RestoreLost gives a lost instance its newest data on an offered node, if there is any.
 func (vol *Volume) RestoreLost(now time.Time, i *instance.Instance, o *placement.Offer, b *placement.Batch) {
-	r, possible := vol.backups.recoveryRequest(vol, vol.CopyOf(i))
+	r, possible := vol.backups.recoveryRequest(vol, vol.copyOf(i))
 	if !possible || vol.mover.checkUnread(r.from.Instance) != nil {
 		return
 	}
@@ -162,7 +162,7 @@ func (vol *Volume) RestoreLost(now time.Time, i *instance.Instance, o *placement
 }
 
 // DescribeLoss explains why an instance with lost volumes does not start, and what a user can do.
-func (vol *Volume) DescribeLoss(i *instance.Instance) string { return vol.describeLoss(vol.CopyOf(i)) }
+func (vol *Volume) DescribeLoss(i *instance.Instance) string { return vol.describeLoss(vol.copyOf(i)) }
 
 // settingsWait is how long a replacement may take to receive its stored settings.
 const settingsWait = 15 * time.Minute

@@ -31,7 +31,7 @@ type moveStep struct {
 func retry(phase string) moveStep { return moveStep{action: stepRetry, Phase: phase} }
 func fail(reason string) moveStep { return moveStep{action: stepFail, Reason: reason} }
 
-// Next decides how a move continues. a is the service's active definition, or nil if it was deleted. live is the instance
+// Next decides how a move continues. a is the service's active definition, or nil if it was deleted. live is the copy
 // that has the move's index, or nil. leftPool tells that a excludes the target's pool.
 func (m *Move) Next(a *definition.App, live *Copy, leftPool bool) moveStep {
 	if !m.Active() {

@@ -57,7 +57,7 @@ type moveRecord struct {
 
 // InstanceRecord returns what a scheduler stores for one of the service's instances.
 func (vol *Volume) InstanceRecord(i *instance.Instance) any {
-	if c := vol.CopyOf(i); c != nil {
+	if c := vol.copyOf(i); c != nil {
 		r := vol.recordOf(c)
 		r.Instance = i
 		return r

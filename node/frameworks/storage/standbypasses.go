@@ -51,7 +51,7 @@ func (cat *Catalog) nextPass(id string) (protection.Pass, error) {
 	}, nil
 }
 
-// sourceOf returns the instance that a copy follows, or nil if no instance has those volumes any more.
+// sourceOf returns the live copy that a copy follows, or nil if that has lost its index.
 func (vol *Volume) sourceOf(c *Copy) *Copy {
 	if live := vol.liveAt(c.Index); live != nil && live.ID() == c.Source {
 		return live

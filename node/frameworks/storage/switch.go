@@ -26,7 +26,7 @@ const (
 //	attached   becomes a spare, with the former index of next or with an unused one
 //	adopted    becomes unclaimed, because it may have been given to another index
 //
-// A previous copy that is lost is only forgotten. If its node returns, it is found as an orphan.
+// A move or an attachment only forgets a lost copy. If its node returns, it is found as an orphan.
 func (vol *Volume) switchTo(index int, next *Copy, why cause) {
 	previous := slices.DeleteFunc(slices.Clone(vol.live.AtIndex[index]), func(c *Copy) bool { return c.id == next.id })
 	target := liveConfirmed

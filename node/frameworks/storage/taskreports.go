@@ -15,7 +15,7 @@ import (
 // NextGeneration returns the generation that the next task of an index must find, or give to its new volumes. previous
 // is the instance that it replaces, and may be nil.
 func (vol *Volume) NextGeneration(previous *instance.Instance, index int) uint64 {
-	if c := vol.CopyOf(previous); c != nil {
+	if c := vol.copyOf(previous); c != nil {
 		return generation.Resumed(c.Generation())
 	}
 	return generation.Resumed(max(vol.vacated[index], generation.First))
@@ -53,7 +53,7 @@ func (vol *Volume) RecordLaunch(i *instance.Instance) {
 
 // ObserveStatus records whether a status shows that an instance's task may have run.
 func (vol *Volume) ObserveStatus(i *instance.Instance, status *mesos.TaskStatus) {
-	c := vol.CopyOf(i)
+	c := vol.copyOf(i)
 	if c == nil || c.creation == created {
 		return
 	}
@@ -69,14 +69,14 @@ func (vol *Volume) ObserveStatus(i *instance.Instance, status *mesos.TaskStatus)
 
 // Keep records that an instance's volumes exist, so that they are used again even if no task has run on them.
 func (vol *Volume) Keep(i *instance.Instance) {
-	c := vol.CopyOf(i)
+	c := vol.copyOf(i)
 	c.creation = created
 	vol.storeCopy(c)
 }
 
 // Doubt records that the statuses of an instance's task were lost.
 func (vol *Volume) Doubt(i *instance.Instance) {
-	if c := vol.CopyOf(i); c != nil && c.creation == provisional {
+	if c := vol.copyOf(i); c != nil && c.creation == provisional {
 		c.creation = unverified
 	}
 }
@@ -84,7 +84,7 @@ func (vol *Volume) Doubt(i *instance.Instance) {
 // NeverRan reports whether a status proves that the first task on an instance's volumes never ran. If so, the volumes
 // are empty or were never created. This is the only case in which they are destroyed without a request from a user.
 func (vol *Volume) NeverRan(i *instance.Instance, status *mesos.TaskStatus) bool {
-	if !vol.CopyOf(i).IsProvisional() {
+	if !vol.copyOf(i).IsProvisional() {
 		return false
 	}
 	switch status.GetState() {
@@ -100,13 +100,13 @@ func (vol *Volume) NeverRan(i *instance.Instance, status *mesos.TaskStatus) bool
 
 // ObserveNeverCreated deletes the empty volumes of an instance, and lets its index start again.
 func (vol *Volume) ObserveNeverCreated(i *instance.Instance) {
-	if c := vol.CopyOf(i); table[c.position][neverCreated] == deleting {
+	if c := vol.copyOf(i); table[c.position][neverCreated] == deleting {
 		vol.vacate(c, func(c *Copy) { vol.observe(c, neverCreated) })
 	}
 }
 
 // ObserveNeverReserved is ObserveNeverCreated if the leader has dropped the whole launch.
-func (vol *Volume) ObserveNeverReserved(i *instance.Instance) { vol.vacate(vol.CopyOf(i), vol.forget) }
+func (vol *Volume) ObserveNeverReserved(i *instance.Instance) { vol.vacate(vol.copyOf(i), vol.forget) }
 
 // absenceProof is how long a reservation must be missing from its agent's offers before it counts as nonexistent.
 //
@@ -117,7 +117,7 @@ const absenceProof = time.Minute
 // IsAbsent is called for each batch of offers that lacks an instance's volumes. It reports whether they are unverified,
 // and have been missing for long enough to conclude that they were never created.
 func (vol *Volume) IsAbsent(now time.Time, i *instance.Instance, b *placement.Batch) bool {
-	c := vol.CopyOf(i)
+	c := vol.copyOf(i)
 	isOwn := func(o *placement.Offer) bool { return o.Node.Agent == c.Agent && o.Role == c.Role }
 	if c.creation != unverified || !slices.ContainsFunc(b.Offers(), isOwn) {
 		return false
@@ -130,7 +130,7 @@ func (vol *Volume) IsAbsent(now time.Time, i *instance.Instance, b *placement.Ba
 
 // ObserveAlive records that the task of an instance without one has turned out to be alive.
 func (vol *Volume) ObserveAlive(i *instance.Instance) {
-	if c := vol.CopyOf(i); c != nil {
+	if c := vol.copyOf(i); c != nil {
 		vol.observe(c, seenUsable)
 	}
 }
@@ -163,7 +163,7 @@ func (vol *Volume) FindLostSpares() {
 //
 // It reports whether the index will start empty, although it may have had data.
 func (vol *Volume) ObserveGone(i *instance.Instance, mustWait bool) (startsEmpty bool) {
-	c := vol.CopyOf(i)
+	c := vol.copyOf(i)
 	if c.IsLost() || (mustWait && c.creation != unverified) {
 		vol.markLost(c)
 		return false
@@ -173,14 +173,14 @@ func (vol *Volume) ObserveGone(i *instance.Instance, mustWait bool) (startsEmpty
 }
 
 // Wipe destroys an instance's volumes. Its index can be used again immediately.
-func (vol *Volume) Wipe(i *instance.Instance) { vol.vacate(vol.CopyOf(i), vol.discard) }
+func (vol *Volume) Wipe(i *instance.Instance) { vol.vacate(vol.copyOf(i), vol.discard) }
 
 // Orphan removes an instance, and leaves its volumes on their node.
-func (vol *Volume) Orphan(i *instance.Instance) { vol.forget(vol.CopyOf(i)) }
+func (vol *Volume) Orphan(i *instance.Instance) { vol.forget(vol.copyOf(i)) }
 
 // Reuse records that a spare has its slot back, so its data no longer counts as displaced. The caller stores it.
 func (vol *Volume) Reuse(i *instance.Instance) {
-	if c := vol.CopyOf(i); c != nil {
+	if c := vol.copyOf(i); c != nil {
 		c.displaced = displacement{}
 	}
 }

@@ -69,12 +69,25 @@ func (vol *Volume) isQuarantined() bool {
 	return vol.owner != nil && vol.owner.IsQuarantined()
 }
 
-// CopyOf returns the live or lost copy of an instance, or nil if it has none.
-func (vol *Volume) CopyOf(i *instance.Instance) *Copy {
+// copyOf returns the live or lost copy of an instance, or nil if it has none.
+func (vol *Volume) copyOf(i *instance.Instance) *Copy {
 	if i == nil || !i.Resident() {
 		return nil
 	}
 	return vol.liveWithID(i.ID())
+}
+
+// CopyStatus is what a scheduler can know about an instance's copy.
+type CopyStatus struct {
+	Generation  uint64
+	Lost        bool // its node is gone
+	Provisional bool // no task can have run on it
+}
+
+// StatusOf describes the copy of an instance. Without one, it has the first generation, and no flag.
+func (vol *Volume) StatusOf(i *instance.Instance) CopyStatus {
+	c := vol.copyOf(i)
+	return CopyStatus{Generation: c.Generation(), Lost: c.IsLost(), Provisional: c.IsProvisional()}
 }
 
 func (vol *Volume) liveWithID(id string) *Copy {
