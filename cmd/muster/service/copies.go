@@ -19,8 +19,8 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/backups"
 )
 
@@ -121,7 +121,7 @@ func getGroupCopies(c *cobra.Command, nodes *client.Client, id string) ([]volume
 	if err != nil {
 		return nil, err
 	}
-	var stored []mover.StoredBackup
+	var stored []transfer.StoredBackup
 	if len(scheduled.Backups) > 0 {
 		if stored, err = getStoredBackups(c, nodes, marathon.VerifyRequest{Service: id}); err != nil {
 			output.Notef(c, "warning: the backups are missing: %v", cli.FormatAPIError(err))
@@ -148,7 +148,7 @@ func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volume
 	if err != nil {
 		output.Notef(c, "warning: the trash and the lineages are missing: %v", err)
 	}
-	var stored []mover.StoredBackup
+	var stored []transfer.StoredBackup
 	switch a, err := serviceclient.GetApp(c, nodes, service); {
 	case err != nil && (len(sets)+len(onNodes) == 0 || cli.IsOutage(err)):
 		return nil, err
@@ -162,7 +162,7 @@ func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volume
 	return mergeCopies(sets, onNodes, stored), nil
 }
 
-func mergeCopies(sets []marathon.VolumeSet, onNodes []volumeclient.Stored, stored []mover.StoredBackup) []volumeCopy {
+func mergeCopies(sets []marathon.VolumeSet, onNodes []volumeclient.Stored, stored []transfer.StoredBackup) []volumeCopy {
 	all, reported, indexOfHost := []volumeCopy{}, map[string][]volumeclient.Stored{}, map[string]*int{}
 	for _, v := range onNodes {
 		reported[v.Instance] = append(reported[v.Instance], v)

@@ -11,8 +11,8 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/storage"
+	"muster/node/frameworks/storage/transfer"
 )
 
 func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
@@ -38,7 +38,7 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 	incomplete := *trashed
 	incomplete.Instance, incomplete.Deleted, incomplete.Incomplete = id(6), time.Unix(5, 0), true
 	onNodes = append(onNodes, incomplete)
-	stored := []mover.StoredBackup{
+	stored := []transfer.StoredBackup{
 		{Location: "/b/new", Time: time.Unix(30, 0), Verified: true},
 		{Location: "s3://b/shop2", Time: time.Unix(30, 0), Node: "shop2"},
 		{Location: "s3://b/shop3", Time: time.Unix(30, 0), Node: "shop3", Verified: true},

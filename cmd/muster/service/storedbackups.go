@@ -20,7 +20,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/encryption"
 	"muster/node/volumes/wire"
@@ -50,7 +50,7 @@ func newReadRequest(c *cobra.Command, nodes *client.Client, name, from string) (
 	return r, err
 }
 
-func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest) ([]mover.StoredBackup, error) {
+func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest) ([]transfer.StoredBackup, error) {
 	var response marathon.StoredBackups
 	query := url.Values{"service": {r.Service}, "from": {r.From}, "secret": {r.Secret}, "agentId": {r.AgentID}}
 	err := nodes.GetJSON(c.Context(), "/v2/backups/stored?"+query.Encode(), &response)
@@ -173,7 +173,7 @@ func verifyFile(in io.Reader, keyFile string) (m archive.Manifest, err error) {
 }
 
 func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest, all bool) (err error) {
-	list := []mover.StoredBackup{{Location: r.From, AgentID: r.AgentID}}
+	list := []transfer.StoredBackup{{Location: r.From, AgentID: r.AgentID}}
 	if !strings.HasSuffix(r.From, wire.Extension) {
 		if list, err = getStoredBackups(c, nodes, r); err != nil {
 			return err
@@ -184,7 +184,7 @@ func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyReque
 	}
 	var verdicts []verdict
 	for n, b := range list {
-		supersedes := func(o mover.StoredBackup) bool {
+		supersedes := func(o transfer.StoredBackup) bool {
 			return o.Index == b.Index && o.Lineage == b.Lineage && (o.Verified || !b.Verified)
 		}
 		if all || !slices.ContainsFunc(list[n+1:], supersedes) {

@@ -9,10 +9,10 @@ import (
 	"muster/node/feature"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/protection"
 	"muster/node/frameworks/storage/restore"
+	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/wire"
 )
 
@@ -149,7 +149,7 @@ func (a *API) streamBackup(w http.ResponseWriter, r *http.Request, plan restore.
 }
 
 // backupTarget authorizes the key and the place of a backup.
-func (a *API) backupTarget(r *http.Request, plan restore.Backup, body BackupRequest) (to mover.Target, _ error) {
+func (a *API) backupTarget(r *http.Request, plan restore.Backup, body BackupRequest) (to transfer.Target, _ error) {
 	keyOwner := plan.KeyOwner
 	if body.KeySecret != "" {
 		keyOwner = plan.Owner
@@ -182,16 +182,16 @@ func (a *API) backupTarget(r *http.Request, plan restore.Backup, body BackupRequ
 }
 
 func (a *API) runBackup(
-	r *http.Request, plan restore.Backup, to mover.Target, progress func(wire.Progress), data *wire.Writer,
+	r *http.Request, plan restore.Backup, to transfer.Target, progress func(wire.Progress), data *wire.Writer,
 ) (wire.Result, error) {
 	first := plan.Parts[0]
 	switch {
 	case plan.Separate != nil:
 		return a.info.Volumes.BackUpSet(r.Context(), plan.Separate, progress)
 	case len(plan.Parts) > 1:
-		var parts []mover.Part
+		var parts []transfer.Part
 		for _, p := range plan.Parts {
-			parts = append(parts, mover.Part(p))
+			parts = append(parts, transfer.Part(p))
 		}
 		result, err := a.info.Volumes.BackUpParts(r.Context(), parts, to, progress, data)
 		result.Volumes = plan.Covered

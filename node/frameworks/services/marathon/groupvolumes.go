@@ -11,8 +11,8 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/storage/restore"
+	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/wire"
 )
 
@@ -72,7 +72,7 @@ func (a *API) otherVolumesOfWriters(r *http.Request, v wire.GroupVolume) ([]stri
 }
 
 // groupTransfer parses and authorizes a request. place is the parameter with the location of the backup.
-func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupTransfer, err error) {
+func (a *API) groupTransfer(r *http.Request, verb, place string) (t transfer.GroupTransfer, err error) {
 	if a.info.Volumes == nil {
 		return t, refuse(http.StatusNotImplemented, "this leader cannot transfer volumes")
 	}
@@ -113,7 +113,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 	}
 	for _, m := range a.currentMachines(r) {
 		if m.Node().Agent == q.Get("agentId") {
-			t.Node = mover.Node{Agent: m.Node().Agent, Host: m.Node().Host}
+			t.Node = transfer.Node{Agent: m.Node().Agent, Host: m.Node().Host}
 			return t, a.confineNode(r, owner.ID, m.Node())
 		}
 	}

@@ -12,16 +12,16 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/storage"
 	"muster/node/frameworks/storage/restore"
+	"muster/node/frameworks/storage/transfer"
 	"muster/node/volumes/wire"
 )
 
 // StoredBackups is the response to GET /v2/backups/stored.
 type StoredBackups struct {
-	Backups  []mover.StoredBackup `json:"backups"`            // oldest first
-	Warnings []string             `json:"warnings,omitempty"` // the service's nodes that could not list their directory
+	Backups  []transfer.StoredBackup `json:"backups"`            // oldest first
+	Warnings []string                `json:"warnings,omitempty"` // the service's nodes that could not list their directory
 }
 
 // VerifyRequest is the body of POST /v2/backups/verify. The response consists of the frames of package wire.
@@ -39,9 +39,9 @@ type VerifyRequest struct {
 type backupSource struct {
 	owner  *definition.App
 	store  *wire.Store
-	secret string       // has the credentials of store
-	own    []mover.Node // the nodes with the service's volumes
-	nodes  []mover.Node // all nodes that may read the place, in order of preference
+	secret string          // has the credentials of store
+	own    []transfer.Node // the nodes with the service's volumes
+	nodes  []transfer.Node // all nodes that may read the place, in order of preference
 
 	skippedWorkers bool // see addReaders
 }
@@ -79,14 +79,14 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		return from, invalid("/secret", "%v", err)
 	}
 	for _, v := range sets {
-		if n := (mover.Node{Agent: v.Agent, Host: v.Host}); v.State != storage.Lost && !slices.Contains(from.own, n) {
+		if n := (transfer.Node{Agent: v.Agent, Host: v.Host}); v.State != storage.Lost && !slices.Contains(from.own, n) {
 			from.own = append(from.own, n)
 		}
 	}
-	if from.nodes = append([]mover.Node{mover.Leader}, from.own...); secret == "" {
+	if from.nodes = append([]transfer.Node{transfer.Leader}, from.own...); secret == "" {
 		from.addReaders(a.currentMachines(r), agent)
 	}
-	from.nodes = slices.DeleteFunc(from.nodes, func(n mover.Node) bool { return agent != "" && n.Agent != agent })
+	from.nodes = slices.DeleteFunc(from.nodes, func(n transfer.Node) bool { return agent != "" && n.Agent != agent })
 	if len(from.nodes) == 0 {
 		return from, invalid("/agentId", "%.100q is not a node that may read this backup: leave it out", agent)
 	}
@@ -98,7 +98,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 func (from *backupSource) addReaders(machines []placement.Machine, named string) {
 	for _, m := range machines {
 		node := m.Node()
-		switch n := (mover.Node{Agent: node.Agent, Host: node.Host}); {
+		switch n := (transfer.Node{Agent: node.Agent, Host: node.Host}); {
 		case slices.Contains(from.own, n):
 		case !node.Confined() || n.Agent == named:
 			from.nodes = append(from.nodes, n)
@@ -153,15 +153,15 @@ func takesBackups(s *services.Scheduler, owner *definition.App, agent string) bo
 
 // keyReaders returns those nodes of a source that may get a private key. The key opens the backups of all instances, so
 // a confined node gets it only if the client has named that node.
-func (a *API) keyReaders(r *http.Request, from backupSource, named string) ([]mover.Node, error) {
-	trusted := map[string]bool{mover.Leader.Agent: true}
+func (a *API) keyReaders(r *http.Request, from backupSource, named string) ([]transfer.Node, error) {
+	trusted := map[string]bool{transfer.Leader.Agent: true}
 	for _, m := range a.currentMachines(r) {
 		node := m.Node()
 		trusted[node.Agent] = !node.Confined()
 	}
-	nodes := slices.DeleteFunc(slices.Clone(from.nodes), func(n mover.Node) bool { return !trusted[n.Agent] && n.Agent != named })
+	nodes := slices.DeleteFunc(slices.Clone(from.nodes), func(n transfer.Node) bool { return !trusted[n.Agent] && n.Agent != named })
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		nodes = slices.DeleteFunc(nodes, func(n mover.Node) bool { return !takesBackups(s, from.owner, n.Agent) })
+		nodes = slices.DeleteFunc(nodes, func(n transfer.Node) bool { return !takesBackups(s, from.owner, n.Agent) })
 		if len(nodes) == 0 {
 			return invalid("/agentId", "%s is outside the service's pools, so it may not get the key", from.nodes[0].Host)
 		}

@@ -26,18 +26,6 @@ type Config struct {
 // Worker is a transfer.Worker that runs in real time and uses the mesh. It is safe for concurrent use.
 type Worker struct{ *transfer.Worker }
 
-// The arguments and results of a Worker's methods.
-type (
-	GroupTransfer = transfer.GroupTransfer
-	Node          = transfer.Node
-	Part          = transfer.Part
-	StoredBackup  = transfer.StoredBackup
-	Target        = transfer.Target
-)
-
-// Leader is transfer.Leader.
-var Leader = transfer.Leader
-
 // New returns a Worker. It starts nothing.
 func New(cfg Config) *Worker {
 	do := func(ctx context.Context, f func(transfer.Catalog, time.Time) error) error {
