@@ -184,6 +184,7 @@ func (vol *Volume) confirmLiveCopy(live *Copy, a *arrangement, r protection.Arra
 		a.problem = "it has moved since the cluster's records were saved"
 		return
 	}
+	vol.retainFollowersIfSwitched(live, r.Generation)
 	if live.IsProvisional() || live.Agent != r.Copy.Agent || live.IsLost() || r.Generation > live.Generation() {
 		live.creation = created
 		live.Agent = r.Copy.Agent

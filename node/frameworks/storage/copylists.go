@@ -158,6 +158,7 @@ func (vol *Volume) observeListed(c *Copy, listed protection.ShelvedCopy) {
 	if c.trust != confirmed && (isShelved || isFenced) { // the arrangements check a confirmed copy
 		vol.observe(c, seenChanged)
 	} else {
+		vol.retainFollowersIfSwitched(c, listed.Generation)
 		vol.observe(c, seenIdle)
 	}
 }

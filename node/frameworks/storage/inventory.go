@@ -72,9 +72,7 @@ func (cat *Catalog) ObserveSighting(f *recovery.Sighting) bool {
 	}
 
 	o := vol.compareSighting(c, f)
-	if c.hasIndex() && f.Generation > c.Generation() { // its copies may have followed other volumes
-		vol.standbys.retain(vol, vol.followersOf(c.id)...)
-	}
+	vol.retainFollowersIfSwitched(c, f.Generation)
 	if !c.hasIndex() && o == seenIdle {
 		f.InUse = false
 	}

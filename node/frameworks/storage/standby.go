@@ -104,6 +104,14 @@ func (sb *standbys) retain(vol *Volume, copies ...*Copy) {
 	}
 }
 
+// retainFollowersIfSwitched handles a node's report of a copy's generation. If that is above the record, the index has
+// left the copy and has returned to it. Its standby copies may have followed other data meanwhile.
+func (vol *Volume) retainFollowersIfSwitched(c *Copy, reported uint64) {
+	if c.hasIndex() && reported > c.Generation() && (vol.recovery != nil || !vol.hasDivergedCopy(c.Index)) {
+		vol.standbys.retain(vol, vol.followersOf(c.id)...)
+	}
+}
+
 func (sb *standbys) setFollowing(copies, chosen []*Copy) {
 	for _, c := range copies {
 		if c.Following != slices.Contains(chosen, c) {
