@@ -93,12 +93,26 @@ func (w *world) markGone(agent string) {
 }
 
 // removeLostAgents removes the agents with volumes that will not return, as when a restored snapshot has undone their
-// removal. Until then, the scheduler waits for them.
+// removal. Until then, the scheduler waits for them. After a recovery, it also does so for a global service's instance.
 func (w *world) removeLostAgents() {
+	var awaited []string
 	for _, v := range w.scheduler().Storage().Volumes(nil) {
-		unreachable := w.registry.Agent(v.Agent).GetStatus() == registry.Agent_UNREACHABLE
-		if unreachable && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == v.Agent }) {
-			w.markGone(v.Agent)
+		awaited = append(awaited, v.Agent)
+	}
+	for _, id := range w.serviceIDs {
+		status, _, exists := w.scheduler().Service(w.wallClock(), id)
+		if !exists || !status.App.IsGlobal() || !w.oracle.restored {
+			continue
+		}
+		for _, i := range status.Instances {
+			awaited = append(awaited, i.Agent)
+		}
+	}
+
+	for _, agent := range awaited {
+		unreachable := w.registry.Agent(agent).GetStatus() == registry.Agent_UNREACHABLE
+		if unreachable && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == agent }) {
+			w.markGone(agent)
 		}
 	}
 }
