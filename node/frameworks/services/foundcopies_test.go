@@ -103,3 +103,14 @@ func TestDiskQuotaLimitsOnlyTheRecoveriesThatCreateACopy(t *testing.T) {
 	w.wantRefusal(recoverOn("agent-c"), "disk quota")
 	w.must(recoverOn("agent-b_1"))
 }
+
+func TestCopyIsRecalledBeforeItsVolumeHasALiveCopy(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.deploy(`"instances":0`)
+	w.must(w.s.Storage().RecallCopy(w.now, placement.InstanceID(filesID, testUUID(0)), "b_1", 0))
+	w.arrange()
+	w.steps("wait 5s")
+	if got := w.copies(storage.Retained); len(got) != 1 || got[0].CopyOf != 0 {
+		t.Errorf("got %+v, want one retained copy of the index 0", got)
+	}
+}

@@ -19,7 +19,7 @@ func (cat *Catalog) RecallCopy(now time.Time, id, host string, copyGeneration ui
 	vol, known := cat.standbyByID(id)
 	agents := cat.agents.Named(host)
 	switch _, holder := cat.mover.withSecondary(id); {
-	case vol == nil || vol.group == nil || vol.live.Len() == 0:
+	case vol == nil || vol.group == nil:
 		return invalid("/", "the volume of this copy is not in use: run `muster volume undelete NAME` instead")
 	case copyGeneration > maxReportedGeneration:
 		return invalid("/generation", "%d is not the generation of a copy", copyGeneration)
@@ -33,7 +33,11 @@ func (cat *Catalog) RecallCopy(now time.Time, id, host string, copyGeneration ui
 		return invalid("/", "%q is not the ID of a copy", id)
 	}
 	if known == nil {
-		known = vol.copyWithUUID(now, vol.liveCopies()[0].Index, cat.agents.ByID[agents[0]].Node, uuid)
+		index := 0
+		if live := vol.liveCopies(); len(live) > 0 {
+			index = live[0].Index
+		}
+		known = vol.copyWithUUID(now, index, cat.agents.ByID[agents[0]].Node, uuid)
 		known.generation = copyGeneration
 		known.passRecord = vol.undatedRecord()
 		vol.enter(known, retained)
