@@ -114,3 +114,15 @@ func TestCopyIsRecalledBeforeItsVolumeHasALiveCopy(t *testing.T) {
 		t.Errorf("got %+v, want one retained copy of the index 0", got)
 	}
 }
+
+func TestDiskQuotaLimitsTheCopiesOfACompanion(t *testing.T) {
+	quotas := newQuotaWorld(t)
+	quotas.quota["disk"] = 100
+	w := newFilesWorld(quotas.world)
+	w.deploy(`"instances":1`, `{"containerPath":"index","mode":"RW","groupVolume":"index"}`)
+	w.runOnA()
+	w.find(w.now, w.now, w.now)
+	r := storage.MoveRequest{Kind: storage.Relocation, Service: "/shop/@index", Agent: "agent-b_1", WithinQuota: true}
+	_, err := w.s.Storage().StartMove(w.now, r, w.machines("a", "b_1"))
+	w.wantRefusal(err, "disk quota")
+}

@@ -118,7 +118,9 @@ func (r MoveRequest) forVolume(v volumeRef, requested bool) MoveRequest {
 		applies = failed || withSet
 	}
 	if !applies {
-		return MoveRequest{Kind: Relocation, Service: v.vol.id, Index: &v.index, Agent: r.Agent}
+		return MoveRequest{
+			Kind: Relocation, Service: v.vol.id, Index: &v.index, Agent: r.Agent, WithinQuota: r.WithinQuota,
+		}
 	}
 
 	unavailable := append(slices.Clip(r.AllUnavailable), r.Unavailable)
