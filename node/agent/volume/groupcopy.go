@@ -210,6 +210,10 @@ func (s *Store) AdoptGroupVolume(id string, used bool) (lineage.Record, error) {
 	if err := s.prepareGroupVolume(s.groupKey(c.at), used, !used); err != nil {
 		return lineage.Record{}, err
 	}
+
+	// The record gets the new generation before the directory. A task that starts in between would find it outdated.
+	s.preparing.Lock()
+	defer s.preparing.Unlock()
 	v, err := s.lookupGroupVolume(c.at)
 	if err != nil {
 		return lineage.Record{}, err

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"muster/isolate/volume/lineage"
 	"muster/offers/extension/generation"
 )
 
@@ -187,4 +188,23 @@ func TestDelayedRequestsLeaveGroupCopiesAlone(t *testing.T) {
 	if _, err := r.AdoptGroupVolume(firstCopy, true); err == nil || r.lookup(secondCopy).CopyID == "" {
 		t.Errorf("got %v for the adoption of a copy that has been replaced", err)
 	}
+}
+
+func TestTaskStartsWhileAnAdoptionRaisesTheGeneration(t *testing.T) {
+	const key = "_shop/undeleted"
+	r := newCopyRig(t)
+	dir := filepath.Join(r.cfg.GroupDir, key)
+	r.must(os.Mkdir(dir, 0o755))
+	r.must(lineage.Write(dir, lineage.New("undeleted")))
+
+	adopted := make(chan error, 1)
+	go func() {
+		_, err := r.AdoptGroupVolume(key+"#33333333-0000", true)
+		adopted <- err
+	}()
+	var rejection error
+	for len(adopted) == 0 && rejection == nil {
+		rejection = r.UseGroupVolume(key, true)
+	}
+	r.must(errors.Join(<-adopted, rejection))
 }
