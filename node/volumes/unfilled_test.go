@@ -33,6 +33,25 @@ func TestGroupCopyWithoutAPassCannotBeUsed(t *testing.T) {
 
 	check(t, n.store.DiscardGroupCopy(id, generation.First))
 	entries, err := n.store.Trash.List(n.store.TrashDirs()...)
+	if err != nil || len(entries) > 0 {
+		t.Errorf("got the trash %+v (%v), want none for a blank copy", entries, err)
+	}
+	if _, err := n.store.Lookup("", id); !errors.Is(err, volume.ErrUnknown) {
+		t.Errorf("got %v for the discarded copy", err)
+	}
+}
+
+func TestIncompleteGroupCopyStaysInTheTrash(t *testing.T) {
+	const id = "_shop/files#11111111-0000"
+	n := newGroupNode(t)
+	check(t, n.store.CreateGroupCopy(id))
+	dir, err := os.Open(n.path("groups/copies/11111111-0000"))
+	check(t, err)
+	defer dir.Close()
+	check(t, volume.WriteCopy(dir, volume.Copy{First: volume.Location{ID: id}}))
+
+	check(t, n.store.DiscardGroupCopy(id, generation.First))
+	entries, err := n.store.Trash.List(n.store.TrashDirs()...)
 	if err != nil || len(entries) != 1 || !entries[0].Incomplete {
 		t.Fatalf("got the trash %+v (%v), want one incomplete entry", entries, err)
 	}

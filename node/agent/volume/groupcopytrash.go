@@ -2,8 +2,10 @@ package volume
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 
+	"muster/isolate/lib/durable"
 	"muster/isolate/volume/lineage"
 	"muster/node/agent/trash"
 	"muster/offers/extension/generation"
@@ -12,7 +14,7 @@ import (
 func (s *Store) binOf(c groupCopy) string { return filepath.Join(s.diskOf(c), "trash") }
 
 // DiscardGroupCopy moves a copy that is not installed to the trash, unless it has a higher generation than expected.
-// Undeleting it creates another group volume.
+// A blank copy is removed instead. RecallGroupCopy is the inverse, whereas UndeleteDirectory creates another volume.
 func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
 	v, err := s.lookupGroupCopy(id)
 	if errors.Is(err, ErrUnknown) {
@@ -38,6 +40,9 @@ func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
 	item := trash.Item{Location: DiscardedLocation(id), History: v.History}
 	item.History.ID = item.Path
 	blank, err := IsBlank(v.Dir, v.History.Generation)
+	if blank && err == nil && os.Remove(v.Dir) == nil {
+		return durable.SyncDir(filepath.Dir(v.Dir))
+	}
 	item.Incomplete = blank || err != nil || CheckComplete(v.Dir, v.History.Generation) != nil
 	if _, err := s.Trash.Put(s.binOf(c), v.Dir, "", item); err != nil {
 		return err
