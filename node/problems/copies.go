@@ -17,6 +17,7 @@ type DivergedCopy struct {
 	Index       int
 	Host        string
 	Time        time.Time // zero if unknown
+	NodeRemoved bool
 }
 
 // RepairedCopy is a standby copy in which a pass has found and repaired damage.
@@ -43,5 +44,9 @@ func (f *findings) checkCopies(s *Snapshot) {
 		p.dataTime = c.Time
 		p.part, p.Remedy = c.ID, Remedyf("once its node is up, save it with `muster volume backup %s FILE`; "+
 			"when you no longer need it, run `muster volume rm %[1]s`", c.ID)
+		if c.NodeRemoved {
+			p.Remedy = Remedyf("its node was removed: run `muster volume rm %s`, unless that machine joins again with "+
+				"its disk; then save it first with `muster volume backup %[1]s FILE`", c.ID)
+		}
 	}
 }

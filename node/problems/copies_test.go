@@ -57,3 +57,13 @@ func TestDivergedCopyHasATimeOnlyIfItIsKnown(t *testing.T) {
 		}
 	}
 }
+
+func TestRemedyForADivergedCopyDoesNotWaitForARemovedNode(t *testing.T) {
+	var s Snapshot
+	s.DivergedCopies = []DivergedCopy{{Service: "/db", ID: "a", Host: "node1", NodeRemoved: true}}
+	var f findings
+	f.checkCopies(&s)
+	if len(f) != 1 || !strings.HasPrefix(f[0].Remedy, "its node was removed: run `muster volume rm a`") {
+		t.Errorf("got %+v", f)
+	}
+}

@@ -179,6 +179,11 @@ func (cat *Catalog) DivergedCopies() (out []VolumeSet) {
 	return out
 }
 
+// IsOnRemovedNode reports whether the node on which a copy is recorded has been declared gone, or was replaced.
+func (cat *Catalog) IsOnRemovedNode(v VolumeSet) bool {
+	return v.record != nil && cat.isNodeGone(v.record)
+}
+
 // DescribeDiverged explains why a copy was not deleted, in few enough bytes for a Warning header.
 func DescribeDiverged(id string) string {
 	return fmt.Sprintf("the copy %s is kept, because it may have writes that the live volume lacks: "+

@@ -123,6 +123,7 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 		if !s.Storage().VolumeIsDown(v.Service, v.CopyOf) { // otherwise it may be the only copy
 			d.DivergedCopies = append(d.DivergedCopies, problems.DivergedCopy{
 				Service: v.Service, ID: storage.CopyID(v.Instance), Index: v.CopyOf, Host: v.Host, Time: v.AsOf,
+				NodeRemoved: s.Storage().IsOnRemovedNode(v),
 			})
 		}
 	}
