@@ -97,15 +97,35 @@ func TestUsersStartWhereTheDirectoryAlreadyIs(t *testing.T) {
 	}
 }
 
-func TestNodeThatListsNothingDelaysANewVolumeOnlyBriefly(t *testing.T) {
+func TestNodeThatFailsToListDelaysANewVolumeOnlyBriefly(t *testing.T) {
 	w := newEmptyGroupWorld(t)
 	w.setJob(placement.JobVolumes{Proposed: "agent-b"})
 	if h := w.filesHome(); !h.Unplaced {
 		t.Fatalf("before the nodes have responded, got %+v", h)
 	}
+	for _, n := range w.s.Storage().AwaitedCopyLists() {
+		w.s.Storage().FailCopyList(n.Agent)
+	}
 	w.steps("wait 20s")
 	if h := w.filesHome(); h.Unplaced || len(h.Copies) != 1 || h.Copies[0].Host != "b" {
 		t.Errorf("got %+v, want a copy on b", h)
+	}
+}
+
+func TestNewVolumeWaitsForASlowNode(t *testing.T) {
+	w := newEmptyGroupWorld(t)
+	w.putFilesOn("c")
+	w.setJob(placement.JobVolumes{Proposed: "agent-b"})
+	w.s.Storage().RecordCopyList(w.now, "agent-a", nil)
+	w.s.Storage().RecordCopyList(w.now, "agent-b", nil)
+	w.steps("wait 1m")
+	if h := w.filesHome(); !h.Unplaced {
+		t.Fatalf("before c has responded, got %+v", h)
+	}
+	w.listDirectories()
+	w.steps("wait 1s")
+	if h := w.filesHome(); len(h.Copies) != 1 || h.Copies[0].Host != "c" {
+		t.Errorf("got %+v, want only the copy on c", h)
 	}
 }
 

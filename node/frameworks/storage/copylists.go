@@ -55,6 +55,14 @@ func (cat *Catalog) RequestCopyLists() {
 	}
 }
 
+// FailCopyList records that an attempt to list an agent's copies has failed. A search for a new volume then stops
+// waiting for it after copySearchTimeout.
+func (cat *Catalog) FailCopyList(agent string) {
+	if !cat.hasListed(agent) {
+		setKey(&cat.volumeIndex.searched, agent, false)
+	}
+}
+
 // RecordCopyList applies the list of an agent's copies.
 func (cat *Catalog) RecordCopyList(now time.Time, agent string, listed []protection.ShelvedCopy) {
 	cat.scheduler.Settle(now)

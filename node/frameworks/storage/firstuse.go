@@ -17,13 +17,12 @@ import (
 // next offer, or on the one that a job has proposed. Only the catalog does that, so concurrent users get one copy.
 
 const (
-	// copySearchTimeout keeps a node that fails to list its directories from blocking all new volumes.
+	// copySearchTimeout keeps a node that fails to list its directories from blocking all new volumes. It does not
+	// apply to one that is only slow.
 	copySearchTimeout = 15 * time.Second
 	// copySearchLifetime is how long tasks may start on the result that no node has a volume.
 	copySearchLifetime = 15 * time.Second
 )
-
-const searchesNodes = "waits for the nodes to report whether they have its data"
 
 // copySearch is the progress of finding a volume's node. It is not stored, so a new leader starts again.
 type copySearch struct {
@@ -85,7 +84,7 @@ func (vol *Volume) PlaceGroupVolumes(agent string) (why string) {
 			v.group.search.wanted = true
 			vol.markChanged(v.id)
 		}
-		return "the volume " + name + " " + searchesNodes
+		return "the volume " + name + " " + unplaced[0].describeCopySearch()
 	}
 
 	for _, v := range unplaced {
@@ -152,8 +151,8 @@ func (vol *Volume) advanceCopySearch() {
 }
 
 func (vol *Volume) awaitsCopyLists() bool {
-	if vol.now.Sub(vol.group.search.began).Abs() >= copySearchTimeout {
-		return false
+	if vol.isSearchOverdue() {
+		return vol.slowHost() != ""
 	}
 	for agent := range vol.agents.ByID {
 		if !vol.hasListed(agent) && vol.agents.IsReachable(agent) {
@@ -163,11 +162,42 @@ func (vol *Volume) awaitsCopyLists() bool {
 	return false
 }
 
-// foundAgents returns the agents whose directories become live copies. Compose has its own record of a shared volume.
+func (vol *Volume) isSearchOverdue() bool {
+	return vol.group.search.running() && vol.now.Sub(vol.group.search.began).Abs() >= copySearchTimeout
+}
+
+// slowHost returns a node whose list has neither arrived nor failed, and whose directory would become a live copy. It
+// returns "" if there is none.
+func (vol *Volume) slowHost() string {
+	for _, m := range vol.agents.List() {
+		_, ended := vol.volumeIndex.searched[m.Agent]
+		isPending := !ended && !vol.volumeIndex.skipped[m.Agent]
+		if isPending && vol.agents.IsReachable(m.Agent) && vol.mayAdoptFrom(m) && vol.mayClaimCopy(m.Node) {
+			return m.Host
+		}
+	}
+	return ""
+}
+
+// describeCopySearch completes a sentence about a volume whose users wait for the search.
+func (vol *Volume) describeCopySearch() string {
+	if vol.isSearchOverdue() && vol.slowHost() != "" {
+		return "waits for " + vol.slowHost() + " to report whether it has its data"
+	}
+	return "waits for the nodes to report whether they have its data"
+}
+
+// mayAdoptFrom reports whether a node's directory could be a further live copy. Compose has its own record of a shared
+// volume.
+func (vol *Volume) mayAdoptFrom(m agents.Member) bool {
+	return len(vol.live.OnAgent[m.Agent]) == 0 && (!vol.group.Shared || m.Host == chosenHost(vol.users()))
+}
+
+// foundAgents returns the agents whose directories become live copies.
 func (vol *Volume) foundAgents() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(vol.group.search.found)), func(agent string) bool {
 		m, known := vol.agents.ByID[agent]
-		return !known || len(vol.live.OnAgent[agent]) > 0 || (vol.group.Shared && m.Host != chosenHost(vol.users()))
+		return !known || !vol.mayAdoptFrom(m)
 	})
 }
 

@@ -38,7 +38,7 @@ func (vol *Volume) home(search string) placement.VolumeHome {
 	case vol.live.Len() == 0 && slices.ContainsFunc(vol.moves, isActive):
 		h.Wait = "is being restored"
 	case vol.live.Len() > 0 && v.search.running():
-		h.Wait = searchesNodes
+		h.Wait = vol.describeCopySearch()
 	}
 	for _, live := range vol.liveCopies() {
 		c := placement.LiveCopy{

@@ -34,7 +34,7 @@ type volumeIndex struct {
 	claims        []placement.ClaimVolume
 	claimsVersion int
 
-	searched map[string]bool // the agents that have listed their copies; see copylists.go
+	searched map[string]bool // the agents that have listed their copies, or false after a failure; see copylists.go
 	skipped  map[string]bool // the agents for whose lists a user does not want to wait
 }
 

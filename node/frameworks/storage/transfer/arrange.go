@@ -90,7 +90,7 @@ func (w *Worker) FindGroupCopies(ctx context.Context) error {
 	})
 }
 
-// runListing has one node list its copies for a recovery, which waits for that.
+// runListing has one node list its copies for a recovery or a new volume, which waits for that.
 func (w *Worker) runListing(ctx context.Context, n placement.Node) {
 	var retry retryDelay
 	for {
@@ -98,6 +98,11 @@ func (w *Worker) runListing(ctx context.Context, n placement.Node) {
 		if err == nil {
 			err = w.cfg.Do(ctx, func(c Catalog, now time.Time) error {
 				c.RecordCopyList(now, n.Agent, copiesIn(result))
+				return nil
+			})
+		} else if ctx.Err() == nil {
+			_ = w.cfg.Do(ctx, func(c Catalog, _ time.Time) error { // the next attempt reports it again
+				c.FailCopyList(n.Agent)
 				return nil
 			})
 		}

@@ -75,6 +75,7 @@ type groupCopies interface {
 	AwaitedCopyLists() []placement.Node
 	AgentsToSearchForCopies() []placement.Node
 	RecordCopyList(now time.Time, agent string, listed []protection.ShelvedCopy)
+	FailCopyList(agent string)
 }
 
 type copyConditions interface {
