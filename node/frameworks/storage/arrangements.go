@@ -32,6 +32,8 @@ type arrangement struct {
 	unreserved bool
 	left       uint64 // the generation of a live copy that its node has fenced without the scheduler's knowledge
 	superseded bool
+
+	mayBeDeleted bool // a user has deleted a standby copy since the last response, perhaps together with this one
 }
 
 func (a *arrangement) isDue(now time.Time) bool {
@@ -45,6 +47,7 @@ func (a *arrangement) record(now time.Time, r protection.ArrangementReport) {
 	a.superseded = r.Superseded
 	a.inUse = r.InUse
 	a.unreserved = r.Unreserved
+	a.mayBeDeleted = false
 	if r.Error == "" {
 		a.done = true
 		a.delay = 0
@@ -98,6 +101,15 @@ func (vol *Volume) planArrangements() {
 		if vol.mayArrange(a, vol.now) {
 			vol.wakeWorker()
 			break
+		}
+	}
+}
+
+// confirmLiveCopiesNow brings forward the next confirmation of each live copy.
+func (vol *Volume) confirmLiveCopiesNow() {
+	for _, a := range vol.group.arrangements {
+		if a.Action == protection.Install && a.problem == "" {
+			a.due = vol.now
 		}
 	}
 }

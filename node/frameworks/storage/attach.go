@@ -139,6 +139,7 @@ func (cat *Catalog) WipeVolumes(now time.Time, id string, machines []placement.M
 		if err := vol.checkSettled(c.Index); err != nil && c.trust != disputed {
 			return err
 		}
+		vol.deferReplacement(c)
 		cat.standbys.remove(vol, c)
 	case vol.isDirectory:
 		if err := cat.forgetLostCopy(vol, v.record); err != nil {

@@ -151,6 +151,9 @@ func (vol *Volume) untrackVolume() {
 // copies, but gets no more backups, which would replace the earlier ones with equal data.
 func (vol *Volume) applyUsers() {
 	v, users := vol.group, vol.boundUsers()
+	if !v.unused && len(users) == 0 {
+		vol.confirmLiveCopiesNow() // the data may have been deleted with the last user
+	}
 	next := v.volumeRecord
 	next.Backup, v.unused = nil, v.unused || len(users) == 0
 	if len(users) > 0 {

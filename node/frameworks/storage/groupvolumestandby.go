@@ -18,6 +18,10 @@ func (sb *standbys) createCopies(now time.Time, vol *Volume) {
 			vol.standby.waiting = err.Error()
 			return false
 		}
+		if a := vol.group.arrangements[live.ID()]; a != nil && a.mayBeDeleted && !vol.hasUsersOn(live.Agent) {
+			vol.standby.waiting = live.Host + " has to confirm that the volume still exists"
+			return false
+		}
 		n := vol.chooseStandbyNode(live)
 		if n != nil {
 			c := vol.newCopy(now, live.Index, n)
@@ -27,6 +31,14 @@ func (sb *standbys) createCopies(now time.Time, vol *Volume) {
 		}
 		return n != nil
 	})
+}
+
+// deferReplacement keeps a standby copy that a user deletes from being replaced until its source is confirmed again.
+// It does not hasten that, because remaining users would get an empty volume in the place of a deleted one.
+func (vol *Volume) deferReplacement(c *Copy) {
+	if vol.group != nil && vol.group.arrangements[c.Source] != nil {
+		vol.group.arrangements[c.Source].mayBeDeleted = true
+	}
 }
 
 // chooseStandbyNode prefers a node on which the users could continue, then one with the standby copies of their other
