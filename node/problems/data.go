@@ -173,7 +173,7 @@ func (d *Data) MapVolumeNames(rename func(string) string) {
 		apply(&d.LostVolumes[n].Service, &d.LostVolumes[n].Remedy)
 	}
 	for n := range d.UnreadyCopies {
-		apply(&d.UnreadyCopies[n].Service)
+		apply(&d.UnreadyCopies[n].Service, &d.UnreadyCopies[n].Obstacle, &d.UnreadyCopies[n].Remedy)
 	}
 	for n := range d.DivergedCopies {
 		apply(&d.DivergedCopies[n].Service)

@@ -215,3 +215,17 @@ func TestRetainedCopyIsNotRecalled(t *testing.T) {
 	w.arrange(nil)
 	w.wantRefusal(w.s.Storage().RecallCopy(w.now, w.copyOn("a"), "c", 1), "in use")
 }
+
+func TestRecoveryOfAGlobalVolumeOnAnUnresponsiveNodeNamesARemedy(t *testing.T) {
+	w := newEmptyGroupWorld(t)
+	w.steps(userOf("web", `"mode":"global",`, "files"))
+	w.runOn("a")
+	w.steps("wait 5s")
+	w.arrange(nil)
+	w.cluster.Unresponsive = func() map[string]bool { return map[string]bool{"agent-a": true} }
+	r := storage.MoveRequest{Kind: storage.Restore, Service: filesID, Index: new(0), Archive: "/backups"}
+	_, err := w.s.Storage().StartMove(w.now, r, w.machines("a", "b"))
+	err = w.s.Storage().WithPlainNames(err)
+	w.wantRefusal(err, "muster node replace a")
+	w.wantRefusal(err, "muster volume backup /shop/files FILE")
+}

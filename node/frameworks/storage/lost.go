@@ -184,7 +184,7 @@ func (mv *mover) restoreAgent(vol *Volume, index int, r MoveRequest) (string, er
 		return "", errGlobal(vol, r.Kind)
 	case live == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", vol.id, index)
-	case live.isCutOff() && !live.IsLost() && !vol.isMissingOnHeir(live):
+	case mv.downMatcher()(live) && !live.IsLost() && !vol.isMissingOnHeir(live):
 		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node replace %[1]s`, or "+
 			"`muster node gone %s` if its replacement has already joined. To read the newest copy now, "+
 			"run `muster volume backup %s FILE --index %d`", live.Host, live.Agent, vol.id, index)
