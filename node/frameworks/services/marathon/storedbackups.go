@@ -37,6 +37,7 @@ type VerifyRequest struct {
 
 // backupSource is a place with a service's backups.
 type backupSource struct {
+	id     string // of the requested service or group volume
 	owner  *definition.App
 	store  *wire.Store
 	secret string          // has the credentials of store
@@ -52,9 +53,12 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 	if a.info.Volumes == nil {
 		return backupSource{}, refuse(http.StatusNotImplemented, "this leader cannot read backups")
 	}
+	var id string
 	var owner *definition.App
 	var sets []storage.VolumeSet
 	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		id = s.Storage().VolumeID(service)
+		service = id
 		if err := a.mayUseVolumes(r, s, "read the backups of", service); err != nil {
 			return err
 		}
@@ -74,7 +78,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 	if err != nil {
 		return backupSource{}, err
 	}
-	from := backupSource{owner: owner, secret: secret}
+	from := backupSource{id: id, owner: owner, secret: secret}
 	if from.store, err = a.info.Volumes.Store(location, secret, service, owner.Role); err != nil {
 		return from, invalid("/secret", "%v", err)
 	}
@@ -124,7 +128,7 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	all, failures, err := a.info.Volumes.StoredBackups(r.Context(), from.nodes, service, from.store)
+	all, failures, err := a.info.Volumes.StoredBackups(r.Context(), from.nodes, from.id, from.store)
 	if err != nil && from.skippedWorkers {
 		err = fmt.Errorf("%w; %s", err, skippedWorkersNote)
 	}
@@ -198,6 +202,6 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.VerifyBackup(r.Context(), from.nodes, service, from.store, keys.Identities, progress)
+		return a.info.Volumes.VerifyBackup(r.Context(), from.nodes, from.id, from.store, keys.Identities, progress)
 	})
 }

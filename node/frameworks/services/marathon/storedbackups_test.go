@@ -37,3 +37,14 @@ func TestUnrelatedWorkerReadsBackupsOnlyIfNamed(t *testing.T) {
 		t.Error("the named worker was not asked")
 	}
 }
+
+func TestBackupsOfAGroupVolumeWithoutCopiesAreListedByItsPath(t *testing.T) {
+	api, _ := startAPIWithPolicy(t, map[string][]byte{
+		"volume/shop/@bk": []byte(`{"group":"/shop","name":"bk","backup":{"schedule":"0 3 * * *","to":"/backups"}}`),
+	}, placement.Policy{Cluster: placement.EmptyCluster{}, GroupVolumes: &placement.GroupVolumes{}})
+	api.info.Volumes = mover.New(mover.Config{
+		Term: func() uint64 { return 1 }, Peer: func(agent string) string { return agent },
+		Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.New("unreachable") },
+	})
+	expect(t, api, exchange{"GET /v2/backups/stored?service=/shop/bk", "", 422, "/backups: "})
+}
