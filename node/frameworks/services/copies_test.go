@@ -295,3 +295,13 @@ func TestSpareThatAnOrphanHasDisplacedIsDiverged(t *testing.T) {
 	w.must(w.s.Storage().AttachVolumes(w.now, first, 0, w.machines("a", "b")))
 	w.wantDiverged("b")
 }
+
+func TestCancelingAnEarlierMoveNamesTheCurrentNode(t *testing.T) {
+	w := newMoveWorld(t)
+	w.steps("nodes a b c")
+	w.moveTo("b")
+	w.switchTo("b", "db#1", "db#2")
+	w.moveTo("c")
+	w.switchTo("c", "db#2", "db#3")
+	w.wantRefusal(w.s.Storage().CancelMove(w.now, w.move().ID), "its new volumes on c")
+}

@@ -313,13 +313,17 @@ func (vol *Volume) checkSettled(index int) error {
 
 // CancelMove stops a move before its switch. The instance keeps its volumes.
 func (cat *Catalog) CancelMove(now time.Time, id string) error {
-	_, m, err := cat.mover.byID(id)
+	vol, m, err := cat.mover.byID(id)
 	switch {
 	case err != nil:
 		return err
 	case m.Phase == Switched:
+		host := m.Host
+		if live := vol.liveAt(m.Index); live != nil { // a later move may have replaced them
+			host = live.Host
+		}
 		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back, "+
-			"see `muster volume show %[2]s`", m.Index, m.Service, m.Host)
+			"see `muster volume show %[2]s`", m.Index, m.Service, host)
 	case m.Reverting:
 		cat.mover.fail(now, m, "")
 	case m.RestoresCopy(): // the record keeps an automatic recovery from choosing the same copy again
