@@ -73,6 +73,11 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	sv.Active, sv.Delay, sv.BackoffUntil, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
 	sv.serviceModes, sv.groupVolumeHosts = r.serviceModes, r.GroupVolumeHosts
 	sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind = r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind
+	for _, task := range sv.leftBehind {
+		if !s.driver.Unconfirmed(task) { // its node may register after the reconciliation of all tasks
+			s.driver.Track(task, "")
+		}
+	}
 	sv.brokenNodes = r.BrokenNodes
 	sv.trial, sv.team = r.Trial, r.Team
 	s.namespace.define(sv, r.App)

@@ -40,6 +40,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 		s.storage.HandleStrayStatus(status)
 		if sv := s.services[placement.ServiceOf(task)]; sv != nil && status.GetState().Terminal() {
 			sv.forgetLeftBehind(task)
+			s.driver.Untrack(task)
 		}
 		if alive(status.GetState()) {
 			s.driver.Kill(task, status.GetAgentId().GetValue())
