@@ -145,7 +145,9 @@ func (cat *Catalog) Arrangements(now time.Time) (due []protection.Arrangement) {
 		}
 	}
 	for _, r := range cat.releases.byID {
-		add(r.discard)
+		if !cat.awaitsInstallation(r.Copy) {
+			add(r.discard)
+		}
 	}
 	return due
 }
@@ -279,10 +281,25 @@ func (rel *releases) discardGroupCopies() {
 		switch r.discard.Copy.Agent = rel.currentAgent(r.Copy); {
 		case gone[r.discard.Copy.Agent] || rel.successorOf(r.Copy) != "":
 			rel.report(r, nodeGone)
-		case rel.mayArrange(r.discard, rel.now):
+		case rel.mayArrange(r.discard, rel.now) && !rel.awaitsInstallation(r.Copy):
 			rel.wakeWorker()
 		}
 	}
+}
+
+// awaitsInstallation reports whether the deletion of a used directory waits until a node has installed its successor.
+// The successor's disk has no generation before that, so only this copy can tell a recovery that the data has moved.
+func (cat *core) awaitsInstallation(deleted *Copy) bool {
+	vol := cat.volumes[deleted.Service]
+	if vol.group == nil || deleted.generation == 0 {
+		return false
+	}
+	live := vol.liveAt(deleted.Index)
+	if live == nil || live.generation <= deleted.generation || !cat.agents.IsReachable(live.Agent) {
+		return false
+	}
+	a := vol.group.arrangements[live.id]
+	return a != nil && !a.done && (a.problem == "" || a.inUse)
 }
 
 // keepsFailing reports whether a node that responds has repeatedly failed to arrange a copy.
