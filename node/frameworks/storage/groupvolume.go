@@ -108,7 +108,7 @@ func (vol *Volume) reconcileGroupVolume() {
 	if vol.isClaim() {
 		vol.followClaim()
 	}
-	vol.locateLiveCopies()
+	newlyLost := vol.locateLiveCopies()
 	if vol.volumeIndex.jobsVersion != 0 {
 		vol.applyUsers()
 	}
@@ -118,7 +118,7 @@ func (vol *Volume) reconcileGroupVolume() {
 	search := vol.backups.describeSearch(vol)
 	if vol.volumeIndex.jobsVersion != 0 && search == "" && !vol.isClaim() {
 		vol.updateUnrestoredCopies()
-		vol.dropDispensableCopies()
+		vol.dropDispensableCopies(newlyLost)
 		vol.adoptLiveCopies()
 		vol.advanceCopySearch()
 	}

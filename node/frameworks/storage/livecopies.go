@@ -147,8 +147,9 @@ func (vol *Volume) onlyCopy() *Copy {
 	return vol.liveCopies()[0]
 }
 
-// locateLiveCopies notices missing and lost nodes. No task's status would.
-func (vol *Volume) locateLiveCopies() {
+// locateLiveCopies notices missing and lost nodes. No task's status would. It returns the unprotected copies that have
+// just been lost. That waits until the users are known, because they decide whether the volume starts empty.
+func (vol *Volume) locateLiveCopies() (newlyLost []*Copy) {
 	var gone map[string]bool
 	for _, live := range vol.liveCopies() {
 		m, known := vol.agents.ByID[live.Agent]
@@ -158,20 +159,25 @@ func (vol *Volume) locateLiveCopies() {
 		switch lost := !known && (gone[live.Agent] || vol.successorOf(live) != ""); {
 		case live.IsProvisional() && vol.group.unused:
 			vol.forget(live)
-		case lost && !live.IsLost():
+		case lost && !live.IsLost() && vol.volumeIndex.jobsVersion != 0:
 			live.creation = created
 			vol.markLost(live)
+			if !vol.isCaptured() {
+				newlyLost = append(newlyLost, live)
+			}
 		}
 		live.unreachable = !known || m.State == agents.Unreachable
 	}
+	return newlyLost
 }
 
-// dropDispensableCopies forgets the lost copies of an unprotected volume if all of its writers are to start empty.
-func (vol *Volume) dropDispensableCopies() {
+// dropDispensableCopies forgets the newly lost copies of an unprotected volume if all its writers are to start empty.
+// A copy that stays needs a user's decision, even if a later definition has no backups.
+func (vol *Volume) dropDispensableCopies(newlyLost []*Copy) {
 	if vol.group.Shared || vol.hasBackups() || vol.wantsStandby() || !vol.hasWriter() {
 		return
 	}
-	for _, live := range vol.liveCopies() {
+	for _, live := range newlyLost {
 		if !live.IsLost() || vol.activeMove(live.Index) != nil || len(vol.unusedCopies()) > 0 {
 			continue
 		}
