@@ -198,7 +198,9 @@ func (vol *Volume) confirmLiveCopy(live *Copy, a *arrangement, r protection.Arra
 		a.problem = "it has moved since the cluster's records were saved"
 		return
 	}
-	vol.retainFollowersIfSwitched(live, r.Generation)
+	if r.Generation > vol.evidenceFor(live).generation { // otherwise the node's list has already shown it
+		vol.retainFollowersIfSwitched(live, r.Generation)
+	}
 	if live.IsProvisional() || live.Agent != r.Copy.Agent || live.IsLost() || r.Generation > live.Generation() {
 		live.creation = created
 		live.Agent = r.Copy.Agent

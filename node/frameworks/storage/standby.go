@@ -97,9 +97,13 @@ func (sb *standbys) remove(vol *Volume, copies ...*Copy) {
 	}
 }
 
-// retain ends the passes of copies that may be newer than their source, which then gets another copy.
+// retain ends the passes of copies that may be newer than their source, which then gets another copy. So does a move
+// that has borrowed one for its passes.
 func (sb *standbys) retain(vol *Volume, copies ...*Copy) {
 	for _, c := range copies {
+		if m := vol.activeMove(c.Index); m != nil && m.UpdatesStandby() && m.Reads(c.id) {
+			sb.mover.applyStep(sb.now, vol, m, retry(Reserving))
+		}
 		vol.follow(c, "")
 	}
 }
@@ -175,7 +179,8 @@ func (sb *standbys) reconcile(vol *Volume) {
 	}
 	for _, source := range slices.Sorted(maps.Keys(bySource)) { // no instance has these volumes any more
 		sb.setFollowing(bySource[source], nil)
-		sb.remove(vol, slices.DeleteFunc(bySource[source], (*Copy).Complete)...)
+		isNeeded := func(c *Copy) bool { return c.Complete() || vol.isInTransfer(c) }
+		sb.remove(vol, slices.DeleteFunc(bySource[source], isNeeded)...)
 	}
 	if len(lacking) > len(vol.standby.lacking) {
 		sb.driver.Revive()
