@@ -45,6 +45,10 @@ func (sv *fakeService) Add(*instance.Instance)    {}
 func (sv *fakeService) MarkChanged()              {}
 func (sv *fakeService) InvalidateUsage(int)       {}
 
+func (sv *fakeService) Remove(*instance.Instance)              {}
+func (sv *fakeService) KeepIndex(*instance.Instance, bool)     {}
+func (sv *fakeService) Inherit(_, _ *instance.Instance, _ int) {}
+
 func (sv *fakeService) Store(i *instance.Instance) {
 	sv.vol.driver.Write(instanceKeys+i.Task, sv.vol.InstanceRecord(i))
 }

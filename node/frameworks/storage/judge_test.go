@@ -88,6 +88,7 @@ type directoryDispute struct {
 	awaited    bool // the node of live may still list it
 	incomplete bool // any node may still list a copy
 	confined   bool // the node of found is
+	noUsers    bool // the cluster knows of no task on that node
 }
 
 func (d directoryDispute) judge() ruling {
@@ -98,7 +99,11 @@ func (d directoryDispute) judge() ruling {
 		cat.recovery.Awaited["peer"] = &recovery.Node{Agent: "agent-a"}
 	}
 	vol := cat.addTrackedVolume(volumeRecord{Group: "/shop", Name: "data"})
-	setKey(&cat.volumeIndex.users, vol.id, []volumeUser{{job: placement.JobVolumes{Running: []string{"agent-b"}}}})
+	job := placement.JobVolumes{Running: []string{"agent-b"}}
+	if d.noUsers {
+		job.Running = nil
+	}
+	setKey(&cat.volumeIndex.users, vol.id, []volumeUser{{job: job}})
 
 	add := func(host string, p position, listed protection.ShelvedCopy, confined bool) *Copy {
 		c := addCopy(vol, 0, host, p)
@@ -138,6 +143,8 @@ func TestOnlyAProvablyCurrentGroupCopyIsAdopted(t *testing.T) {
 		"in use, a node is missing": {true, func(f *facts) { f.incomplete = true }, adopt},
 		"idle on a worker":          {false, func(f *facts) { f.confined = true }, askUser},
 		"in use on a worker":        {true, func(f *facts) { f.confined = true }, adopt},
+		"no task on that worker":    {true, func(f *facts) { f.confined, f.noUsers = true, true }, askUser},
+		"no task on a voter":        {true, func(f *facts) { f.noUsers = true }, adopt},
 		"both in use":               {true, func(f *facts) { f.live.InUse = true }, askUser},
 		"live copy was accepted":    {true, func(f *facts) { f.accepted = true }, askUser},
 		"live copy is awaited":      {true, func(f *facts) { f.awaited = true }, askUser},

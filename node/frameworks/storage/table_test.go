@@ -52,3 +52,12 @@ func TestObservationsDeleteOnlyIncompleteAndUnusedCopies(t *testing.T) {
 		}
 	})
 }
+
+// Only the judge or a user confirms a disputed copy. Even a task proves nothing, because it may be about to fail.
+func TestNoObservationConfirmsADisputedCopy(t *testing.T) {
+	forEachCell(func(from position, o observation, to position) {
+		if from.trust == disputed && to.trust == confirmed && to != unrecorded {
+			t.Errorf("the observation %d leads from %+v to %+v", o, from, to)
+		}
+	})
+}
