@@ -83,3 +83,44 @@ func TestDirectoryThatWasUsedSinceItsDeletionIsDisputedDuringARecovery(t *testin
 		t.Errorf("got the copies %+v, want the one on a to be live or in conflict", w.s.Storage().Volumes(nil))
 	}
 }
+
+// The index has left the directory and has returned to it, so its standby copy may have followed other data.
+func TestStandbyCopyIsRetainedIfANodeConfirmsAHigherGeneration(t *testing.T) {
+	for increase, want := range map[uint64]string{0: storage.Standby, 4: storage.Retained} {
+		w := newWriteSetWorld(t)
+		w.finishPasses(w.passes...)
+		pass := w.passes[0]
+
+		w.steps("wait 1m")
+		w.arrange(func(r *protection.ArrangementReport) {
+			if r.Copy.Instance == pass.Source.Instance {
+				r.Generation = 1 + increase
+			}
+		})
+
+		all := w.s.Storage().Volumes(nil)
+		hasState := func(v storage.VolumeSet) bool { return v.Instance == pass.Copy.Instance && v.State == want }
+		if !slices.ContainsFunc(all, hasState) {
+			t.Errorf("after an increase of %d, got the copies %+v, want %s to be %s", increase, all, pass.Copy.Instance, want)
+		}
+	}
+}
+
+// Retention deletes no backup from before a branch, and those backups may have writes that the chosen copy lacks.
+func TestChoiceOfAFoundDirectoryStartsABranchOfBackups(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.deploy(filesBackup)
+	w.expectLaunch("a", false)
+	w.finishSearches()
+	w.runOnA()
+
+	w.s.Storage().SetRecovery(recovery.New())
+	listed := protection.ShelvedCopy{ID: "_shop/files#" + testUUID(0), Generation: 3, Installed: true, InUse: true}
+	w.s.Storage().RecordCopyList(w.now, "agent-b_1", []protection.ShelvedCopy{listed})
+	found := w.copies(storage.Retained)[0].Instance
+	w.must(w.s.Storage().AttachVolumes(w.now, found, 0, nil))
+
+	if _, b := w.s.Storage().LiveBranch(filesID, 0); b.Source != found || !b.Since.Equal(w.now) {
+		t.Errorf("got the branch %+v, want one of %s since %s", b, found, w.now)
+	}
+}

@@ -136,3 +136,28 @@ func TestUndecidedCopyThatIsNotInstalledNeedsCounterparts(t *testing.T) {
 		t.Errorf("got %+v, %+v and %v, want the writer to be at risk", parts, omitted, err)
 	}
 }
+
+// One pass reads from one agent, so it cannot carry a volume that is still recorded under the previous one.
+func TestWriteSetGetsNoPassWhileItsVolumesHaveDifferentAgents(t *testing.T) {
+	w := newWriteSetWorld(t)
+	w.finishPasses(w.passes...)
+	first := w.passes[0]
+
+	w.setAgents([]string{"a", "b", "c"})
+	w.members[0].Info.Id.Value = new("agent-a2")
+	w.steps("wait 4s", "wait 4s")
+	w.arrange(func(r *protection.ArrangementReport) {
+		if r.Copy.Instance == w.passes[1].Source.Instance {
+			r.Error = "timed out"
+		}
+	})
+	if got := w.s.Storage().PassSet(first.Copy.Instance); got != nil {
+		t.Errorf("got the pass %+v, want none", got)
+	}
+
+	w.steps("wait 4s")
+	w.arrange(nil)
+	if got := w.s.Storage().PassSet(first.Copy.Instance); len(got) != 2 {
+		t.Errorf("after both volumes have followed, got the pass %+v, want one for both", got)
+	}
+}
