@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -105,8 +106,14 @@ type Volume struct {
 // Dir returns the name of the volume's directory.
 func (v *Volume) Dir() string { return path.Base(v.Path) }
 
+// uniqueSuffix matches what State.free may append to a name. The ID of a copy has eight characters, and does not match.
+var uniqueSuffix = regexp.MustCompile(`^(~[0-9]{1,7})*$`)
+
 // named reports whether the directory has a name, apart from a suffix that makes it unique.
-func (v *Volume) named(dir string) bool { return strings.HasPrefix(v.Dir()+"~", dir+"~") }
+func (v *Volume) named(dir string) bool {
+	suffix, found := strings.CutPrefix(v.Dir(), dir)
+	return found && uniqueSuffix.MatchString(suffix)
+}
 
 // Source returns the volume's first source, or else one that is derived from the name of its directory.
 func (v *Volume) Source() Source {

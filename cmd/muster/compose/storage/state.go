@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 )
 
 // User is a deployed service or job.
@@ -234,8 +235,10 @@ func (s *State) Claim(q Query) *Volume {
 	if v := s.Find(q.Source); v != nil {
 		return v
 	}
+
+	// A directory that is already mounted stays in use with any suffix. Otherwise its service would lose its data.
 	v := q.Mounted
-	if v == nil || !v.named(q.Dir) || len(v.Sources) > 0 && !v.adopted {
+	if v == nil || !strings.HasPrefix(v.Dir()+"~", q.Dir+"~") || (len(v.Sources) > 0 && !v.adopted) {
 		v = s.first(func(v *Volume) bool {
 			return len(v.Sources) == 0 && v.named(q.Dir) &&
 				(q.Foreign || !v.External) && (q.Service == "" || v.Service == q.Service)

@@ -60,6 +60,22 @@ func TestNewVolumeGetsUnusedLocation(t *testing.T) {
 	}
 }
 
+func TestCopyOfAVolumeIsNotTakenForIt(t *testing.T) {
+	for dir, want := range map[string]bool{
+		"data": true, "data~2": true, "data~faeb4b4d": false, "data~12345678": false, "data~2~faeb4b4d": false,
+	} {
+		s := Reconcile(Record{}, Cluster{Disks: []Disk{{Node: "n1", Paths: []string{"compose/" + dir}}}})
+		q := Query{Source: Source{Named, "shop_data"}, Dir: "data"}
+		if got := s.Claim(q) != nil; got != want {
+			t.Errorf("%s: got claimed=%v, want %v", dir, got, want)
+		}
+		q.Mounted = s.Volumes[0]
+		if s.Claim(q) != q.Mounted {
+			t.Errorf("%s: the mounted directory was replaced", dir)
+		}
+	}
+}
+
 func TestSharedVolumeFollowsItsOnlyCopy(t *testing.T) {
 	v := &Volume{Path: "compose/data", Scope: Shared, Node: "n1"}
 	Reconcile(Record{Volumes: []*Volume{v}}, Cluster{Disks: []Disk{{Node: "n1"}, {Node: "n2", Paths: []string{v.Path}}}})
