@@ -35,19 +35,29 @@ func volumeWarning(v marathon.VolumeSet, permanent bool) string {
 	if v.Index == nil || v.State == storage.Spare && !permanent {
 		return ""
 	}
-	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)
-	if v.GroupVolume != "" && len(v.Users) == 0 && !storage.IsClaimVolume(v.ServiceID) { // jobs may still mount it
-		return fmt.Sprintf("the volume %s, which no service uses, stays on %s", v.GroupVolume, v.Host)
-	} else if v.GroupVolume != "" && permanent {
-		return fmt.Sprintf("the volume %s is on %s: its data stays behind, and its users wait for a recovery or a restore",
-			v.GroupVolume, v.Host)
-	} else if v.GroupVolume != "" {
-		return fmt.Sprintf("the volume %s is on %s: its users will be down until the node is reactivated (see --move-volumes)",
-			v.GroupVolume, v.Host)
+	if v.GroupVolume != "" {
+		return groupVolumeWarning(v, permanent)
 	}
+	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)
 	if permanent {
 		return text + ": its data stays behind, and the instance waits for a restore " +
 			"(it starts on an empty volume if it is selfReplicating, or with lost_volumes=replace and no backups)"
 	}
 	return text + " and cannot move: it will be down until the node is reactivated (see --move-volumes)"
+}
+
+func groupVolumeWarning(v marathon.VolumeSet, permanent bool) string {
+	users := "its users"
+	if len(v.Users) == 0 && !storage.IsClaimVolume(v.ServiceID) { // the leader lists only services
+		users = "any jobs that mount it"
+	}
+	text := fmt.Sprintf("the volume %s is on %s: ", v.GroupVolume, v.Host)
+	if permanent {
+		return text + "its data stays behind, and " + users + " wait for a recovery or a restore"
+	}
+	text += users + " will be down until the node is reactivated"
+	if v.Global {
+		return text
+	}
+	return text + " (see --move-volumes)"
 }
