@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/url"
 	"path"
 	"slices"
@@ -150,6 +151,9 @@ func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volume
 	}
 	var stored []transfer.StoredBackup
 	switch a, err := serviceclient.GetApp(c, nodes, service); {
+	case cli.HasStatus(err, http.StatusNotFound) && len(sets)+len(onNodes) == 0:
+		return nil, fmt.Errorf("%s has no copies in the cluster's records: the service does not exist, or the group "+
+			"volume is new or deleted; see `muster volume list`", service)
 	case err != nil && (len(sets)+len(onNodes) == 0 || cli.IsOutage(err)):
 		return nil, err
 	case err == nil && !a.IsResident() && len(sets)+len(onNodes) == 0:

@@ -30,8 +30,23 @@ func copyCommand(
 		case found && !c.Flags().Changed("group"):
 			return onCopy(c, nodes, v, args)
 		}
+		if c.Name() != "recover" && !c.Flags().Changed("group") { // a recovery takes the copy out of the trash
+			if err := checkNotTrashed(c, nodes, args[0]); err != nil {
+				return err
+			}
+		}
 		return resolvingVolume(do)(c, nodes, args)
 	})
+}
+
+// checkNotTrashed returns an error if a name is that of a copy in the trash, which no command can read.
+func checkNotTrashed(c *cobra.Command, nodes *client.Client, name string) error {
+	owner := volumeclient.FindTrashedCopy(c, nodes, name)
+	if owner == "" {
+		return nil
+	}
+	return fmt.Errorf("the copy %s of %s is in the trash: first run `muster volume undelete %[1]s`", name,
+		volumeclient.PlainName(owner))
 }
 
 // rejectFlags returns an error if one of some flags is set, although a copy is named.
