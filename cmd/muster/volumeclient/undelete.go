@@ -2,12 +2,12 @@ package volumeclient
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -31,26 +31,36 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 	if err != nil {
 		return err
 	}
-	entries, err := all.selectEntries(name)
+	entries, earlier, err := all.selectEntries(name)
 	if err != nil {
 		return err
 	}
 	var steps []string
 	for _, v := range slices.Backward(entries) { // a volume comes back before a directory that was deleted from it
-		step, err := undeleteOne(c, nodes, v)
+		undelete := undeleteOne
+		if v.isDiscardedCopy() {
+			undelete = undeleteGroupCopy
+		}
+		step, err := undelete(c, nodes, v)
 		if err != nil {
 			return fmt.Errorf("undelete %s: %w", v, err)
 		}
-		if output.Notef(c, "%s is back", v.String()); step != "" && !slices.Contains(steps, step) {
+		output.Notef(c, "%s is back", v.String())
+		if step != "" && !slices.Contains(steps, step) {
 			steps = append(steps, step)
 		}
 	}
+	for _, v := range earlier {
+		output.Notef(c, "warning: %s was deleted earlier (%s ago), and stays in the trash: to bring it back too, run "+
+			"`muster volume undelete %s`", v.String(), output.Since(v.Deleted), v.Entry)
+	}
+
 	if slices.ContainsFunc(entries, Stored.isInstanceVolume) {
 		sets, err := fetchSets(c, nodes)
 		if err != nil {
 			return err
 		}
-		if err := checkNoneLeftBehind(name, sets); err != nil {
+		if err := checkNoneLeftBehind(name, sets, entries); err != nil {
 			return err
 		}
 	}
@@ -63,10 +73,13 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 
 // checkNoneLeftBehind fails if a volume of the named service or group has not reached the trash yet, for example
 // because its node is down. Its instance would start empty.
-func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet) error {
-	for _, id := range slices.Sorted(maps.Keys(sets)) {
-		for _, v := range volumesOf(sets[id]) {
-			if sets[id].State == storage.Wiping && BelongsToGroup(v.Volume, path.Join("/", name)) {
+func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet, undeleted []Stored) error {
+	for _, set := range sortSets(sets) {
+		if set.State != storage.Wiping || !mayHaveBeenLive(set, undeleted) {
+			continue
+		}
+		for _, v := range volumesOf(set) {
+			if BelongsToGroup(v.Volume, path.Join("/", name)) {
 				return fmt.Errorf("%s is not back, because it has not reached the trash yet: run the command again "+
 					"when %s is up, and only then create the service", v, v.Node)
 			}
@@ -75,31 +88,40 @@ func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet) error 
 	return nil
 }
 
+// mayHaveBeenLive reports whether an instance may need volumes that are being wiped. A standby copy has no index, and
+// the leader never wipes the live copy of a group volume. A retained copy is recognized by the return of its successor.
+func mayHaveBeenLive(set marathon.VolumeSet, undeleted []Stored) bool {
+	if set.CopyOf == nil || storage.GroupVolumePath(set.ServiceID) != "" {
+		return false
+	}
+	return !slices.ContainsFunc(undeleted, func(v Stored) bool {
+		hasIndex := v.isInstanceVolume() && v.Owner == set.ServiceID && v.Index != nil && *v.Index == *set.CopyOf
+		return hasIndex && v.Generation != generation.Fenced(v.Generation)
+	})
+}
+
 // BelongsToGroup reports whether a volume belongs to the service or group with an absolute ID, or to anything in that
 // group.
 func BelongsToGroup(v apitypes.Volume, id string) bool {
 	return strings.HasPrefix(v.Owner+"/", id+"/")
 }
 
-// selectEntries returns the entries that a name selects, with the other volumes of the same instances.
-func (all inventory) selectEntries(name string) ([]Stored, error) {
+// selectEntries returns the entries that a name selects, with the other volumes of the same instances. Of a group, it
+// selects the last deletion, and returns the entries of earlier ones separately.
+func (all inventory) selectEntries(name string) (selected, earlier []Stored, _ error) {
 	named := all.where(func(v Stored) bool { return v.trashed() && v.hasName(name) })
 	if len(named) == 0 {
-		named = all.where(func(v Stored) bool { return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) })
-		// Standby copies have no index. They are needed only if their service has nothing else.
-		named = slices.DeleteFunc(slices.Clone(named), func(v Stored) bool {
-			return v.isInstanceVolume() && v.Generation == 0 && v.Index == nil &&
-				slices.ContainsFunc(named, func(o Stored) bool { return o.Owner == v.Owner && o.Generation > 0 })
-		})
-		named = withoutGroupCopies(named)
+		named, earlier = splitLastDeletion(all.where(func(v Stored) bool {
+			return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) && !all.hasOriginalOf(v)
+		}))
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
+		return nil, nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
 	}
 	for n, v := range named {
 		if at := slices.IndexFunc(named[:n], v.competesWith); at >= 0 {
-			return nil, fmt.Errorf("the entries %s (deleted %s ago) and %s (deleted %s ago) are versions of the same "+
-				"volume of %s: name one of them", named[at].Entry, output.Since(named[at].Deleted), v.Entry,
+			return nil, nil, fmt.Errorf("the entries %s (deleted %s ago) and %s (deleted %s ago) are versions of the "+
+				"same volume of %s: name one of them", named[at].Entry, output.Since(named[at].Deleted), v.Entry,
 				output.Since(v.Deleted), v.Owner)
 		}
 	}
@@ -107,15 +129,47 @@ func (all inventory) selectEntries(name string) ([]Stored, error) {
 		return v.trashed() && slices.ContainsFunc(named, func(o Stored) bool {
 			return o.Entry == v.Entry || o.isInstanceVolume() && v.isInstanceVolume() && o.Instance == v.Instance
 		})
-	}), nil
+	}), earlier, nil
 }
 
-// withoutGroupCopies omits the copies of the group volumes that are themselves among the entries.
-func withoutGroupCopies(entries []Stored) []Stored {
-	return slices.DeleteFunc(slices.Clone(entries), func(v Stored) bool {
-		isOriginal := func(o Stored) bool { return !o.isDiscardedCopy() && o.ownerID() == v.ownerID() }
-		return v.isDiscardedCopy() && slices.ContainsFunc(entries, isOriginal)
-	})
+// hasOriginalOf reports whether an entry is only a copy of a volume that exists, in the trash or outside it.
+func (all inventory) hasOriginalOf(v Stored) bool {
+	isStandby := v.isInstanceVolume() && v.Generation == 0 && v.Index == nil
+	switch {
+	case isStandby:
+		return slices.ContainsFunc(all.Volumes, func(o Stored) bool { return o.Owner == v.Owner && o.Generation > 0 })
+	case v.isDiscardedCopy():
+		owner := v.ownerID()
+		return slices.ContainsFunc(all.Volumes, func(o Stored) bool {
+			return o.Kind == apitypes.GroupVolume && !o.Placeholder && !o.isDiscardedCopy() && o.ownerID() == owner
+		})
+	}
+	return false
+}
+
+// maxDeletionPause is the longest time between two entries that count as one deletion.
+const maxDeletionPause = 5 * time.Minute
+
+// splitLastDeletion separates the entries of the services and group volumes that the last deletion has affected from
+// those of the others.
+func splitLastDeletion(entries []Stored) (last, earlier []Stored) {
+	newestFirst := slices.SortedFunc(slices.Values(entries), func(a, b Stored) int { return b.Deleted.Compare(a.Deleted) })
+	affected := map[string]bool{}
+	for n, v := range newestFirst {
+		if n > 0 && newestFirst[n-1].Deleted.Sub(v.Deleted) > maxDeletionPause {
+			break
+		}
+		affected[v.ownerID()] = true
+	}
+
+	for _, v := range entries {
+		if affected[v.ownerID()] {
+			last = append(last, v)
+		} else {
+			earlier = append(earlier, v)
+		}
+	}
+	return last, earlier
 }
 
 func (v Stored) isInstanceVolume() bool { return v.Kind == apitypes.ServiceVolume && v.Directory == "" }
@@ -144,6 +198,29 @@ func undeleteOne(c *cobra.Command, nodes *client.Client, v Stored) (step string,
 		return serviceStep(c, nodes, v)
 	}
 	return "", nil
+}
+
+// undeleteGroupCopy is undeleteOne for a discarded copy. It becomes a separate volume only if the leader knows no other
+// copy of its own.
+func undeleteGroupCopy(c *cobra.Command, nodes *client.Client, v Stored) (step string, _ error) {
+	sets, err := fetchSets(c, nodes)
+	if err != nil {
+		return "", err
+	}
+	discarded := v.asCopy()
+	original, id := PlainName(discarded.Owner), storage.CopyID(discarded.Instance)
+	isTracked := slices.ContainsFunc(sortSets(sets), func(set marathon.VolumeSet) bool {
+		return set.ServiceID == discarded.Owner && set.State != storage.Wiping
+	})
+	if isTracked {
+		step = fmt.Sprintf("%s is a retained copy of %s. To use it, run `muster volume recover %[1]s`.", id, original)
+		return step, discarded.Undelete(c, nodes)
+	}
+
+	step = fmt.Sprintf("%s is not in use, so its copy is now a separate volume, which no service mounts. To use "+
+		"its data, run `muster volume backup %s FILE`, and later `muster volume restore %[1]s FILE`.", original, v.name())
+	_, err = undeleteOne(c, nodes, v)
+	return step, err
 }
 
 // notifyScheduler stops the wipe of a volume. Once the volume is back, it makes the scheduler store its location.

@@ -47,11 +47,15 @@ func TestEraseCoversOnlyTheCopiesOfDeletedVolumes_Long(t *testing.T) {
 		}
 		return match[1]
 	}
+	awaitTrash := func() {
+		t.Helper()
+		e2e.Await(t, "the copy in the trash", func() bool {
+			list := string(e2e.CLI(t, "volume", "list"))
+			return strings.Contains(list, "trashed") && !strings.Contains(list, "wiping")
+		})
+	}
 	e2e.CLI(t, "volume", "rm", copyOf("files"))
-	e2e.Await(t, "the copy in the trash", func() bool {
-		list := string(e2e.CLI(t, "volume", "list"))
-		return strings.Contains(list, "trashed") && !strings.Contains(list, "wiping")
-	})
+	awaitTrash()
 
 	p.Write(`db: {<<: *box, volumes: ["data:/v", "files:/f"]}, web: *box`, "data: {}, files: {}")
 	down := func(flags ...string) string {
@@ -76,5 +80,26 @@ func TestEraseCoversOnlyTheCopiesOfDeletedVolumes_Long(t *testing.T) {
 	expectOnlyKept(3)
 
 	e2e.CLI(t, "volume", "rm", copyOf("kept"), "--erase")
+	expectOnlyKept(2)
+
+	retained := copyOf("kept")
+	e2e.CLI(t, "volume", "rm", retained)
+	awaitTrash()
+	for _, command := range [][]string{{"verify", retained}, {"backup", retained, "-"}} {
+		_, err := e2e.TryCLI(append([]string{"volume"}, command...)...)
+		if !strings.Contains(fmt.Sprint(err), "in the trash: first run `muster volume undelete "+retained) {
+			t.Errorf("%s: got %v", command[0], err)
+		}
+	}
+	if _, err := e2e.TryCLI("volume", "show", "/shop/unused"); !strings.Contains(fmt.Sprint(err), "has no copies") {
+		t.Errorf("got %v for a volume without copies", err)
+	}
+	if _, err := e2e.TryCLI("volume", "undelete", "shop"); !strings.Contains(fmt.Sprint(err), "has no volume") {
+		t.Errorf("got %v, want the copy of an existing volume to stay in the trash", err)
+	}
+	e2e.CLI(t, "volume", "undelete", retained)
+	if got := copyOf("kept"); got != retained {
+		t.Errorf("got the retained copy %s, want %s", got, retained)
+	}
 	expectOnlyKept(2)
 }
