@@ -27,6 +27,7 @@ var remedyTests = []string{
 	`'tasks': [{'id': '-t', 'framework': 'f', 'state': 'unhealthy'}]`,
 	`'standbys': [{'service': 'a', 'time': NOW, 'spacedInterval': 5400000000000, 'cannotClone': true}]`,
 	`'backups': [{'serviceId': 'a', 'due': true}]`,
+	`'divergedCopies': [{'service': 'a', 'id': 'c', 'nodeRemoved': true}]`,
 	`'standbys': [{'service': 'a'}, {'service': 'b', 'time': PAST, 'sourceDown': true},
 		{'service': 'c', 'time': PAST, 'sourceDown': true, 'globalHost': 'h'}]`,
 	`'moves': [{'serviceId': 'a', 'warning': 'x', 'fromHost': 'h', 'retainedInstanceId': 'x'},
