@@ -92,7 +92,7 @@ func (bs *backupSchedule) status(vol *Volume, live *Copy) (status BackupStatus, 
 	if live.IsLost() {
 		status.Error, status.Failed, status.Next = vol.describeLoss(live), r.Checked, time.Time{}
 	}
-	status.Due = status.Due && vol.doubtAbout(live.Index) == ""
+	status.Due = status.Due && !live.IsLost() && vol.doubtAbout(live.Index) == ""
 	if status.Due && status.Offline {
 		status.Copies = bs.copiesForBackup(vol, live)
 	}
