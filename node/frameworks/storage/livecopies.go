@@ -22,7 +22,8 @@ func (vol *Volume) adoptLiveCopies() {
 		taken[live.Agent], taken[live.Host] = true, true
 	}
 	for _, v := range vol.unusedCopies() {
-		taken[v.Agent] = taken[v.Agent] || v.State == Incoming || (v.State == Retained && v.record.generation > 0)
+		wasUsed := v.State == Retained && v.record.generation > 0 && !vol.hasFreedNode(v.record)
+		taken[v.Agent] = taken[v.Agent] || v.State == Incoming || wasUsed
 	}
 	for _, agent := range vol.agentsWithData() {
 		if m, known := vol.agents.ByID[agent]; known && !taken[agent] && !taken[m.Host] {

@@ -61,7 +61,7 @@ func (vol *Volume) home(search string) placement.VolumeHome {
 		}
 	}
 	for _, m := range vol.moves {
-		if c := m.Secondary; c != nil && len(vol.live.OnAgent[c.Agent]) == 0 {
+		if c := m.Secondary; c != nil && len(vol.live.OnAgent[c.Agent]) == 0 && !vol.hasFreedNode(c) {
 			setKey(&h.Unused, c.Agent, true)
 			if a := v.arrangements[c.ID()]; !m.Active() && c.leftBehind && (a == nil || !a.done) {
 				setKey(&h.Vacate, c.Agent, true)
@@ -72,6 +72,12 @@ func (vol *Volume) home(search string) placement.VolumeHome {
 		setKey(&h.Vacate, a.Copy.Agent, true)
 	}
 	return h
+}
+
+// hasFreedNode reports whether the node of a retained copy may get its own data again, because it lacks that copy.
+func (vol *Volume) hasFreedNode(c *Copy) bool {
+	a := vol.group.arrangements[c.ID()]
+	return c.state == stateRetained && a != nil && a.missing && vol.hasDataPerNode()
 }
 
 // loadHomes publishes the tracked volumes of a new leader. No task starts on them until their nodes have confirmed
