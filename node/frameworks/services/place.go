@@ -254,6 +254,7 @@ func (p placer) relaunch(i *Instance) error {
 		}
 		return nil
 	}
+	p.followNewAgent(i, o.Node)
 	a, err := p.forNode(p.definitionFor(i.Index), o.Node.Agent, i)
 	if err != nil {
 		p.changed[p.id] = true // converge reports the error
@@ -286,6 +287,15 @@ func (p placer) relaunch(i *Instance) error {
 		p.addInstance(a, i.Index, i, o, launch)
 	}
 	return nil
+}
+
+// followNewAgent records that an instance's machine offers its volumes under a new agent ID. That must not wait for the
+// launch, because a move or a backup has to reach the volumes even if the instance cannot start.
+func (p placer) followNewAgent(i *Instance, n *placement.Node) {
+	previous := i.Agent
+	if n.Host == i.Host && !p.isLost(i) && p.volume.ObserveOffered(i.ID(), n.Agent) {
+		delete(p.refusals, previous)
+	}
 }
 
 // nextLaunch returns the IDs for the next task with the given instance index. The argument previous is the stopped
