@@ -126,7 +126,7 @@ func (vol *Volume) judge(c *Copy) (_ ruling, index int) {
 		return askUser, e.index
 	case !c.hasIndex() && vol.isExplained(e, relatives):
 		return dismiss, e.index
-	case vol.isCurrent(c, e):
+	case vol.isCurrent(c, e) && !vol.wouldMixInstants(c, e):
 		return adopt, e.index
 	}
 	return askUser, e.index

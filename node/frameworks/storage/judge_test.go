@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/agents"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/storage/protection"
@@ -103,7 +104,7 @@ func (d directoryDispute) judge() ruling {
 	if d.noUsers {
 		job.Running = nil
 	}
-	setKey(&cat.volumeIndex.users, vol.id, []volumeUser{{job: job}})
+	setKey(&cat.volumeIndex.users, vol.id, []volumeUser{{app: &definition.App{}, job: job}})
 
 	add := func(host string, p position, listed protection.ShelvedCopy, confined bool) *Copy {
 		c := addCopy(vol, 0, host, p)

@@ -96,6 +96,30 @@ func (vol *Volume) isSetInDoubt(index int) bool {
 	return inDoubt(own) || slices.ContainsFunc(own.protectedSet(), inDoubt)
 }
 
+// wouldMixInstants reports whether the adoption of an idle copy would start a writer on newer data of one volume, while
+// another one stays on an older generation. A running task shows by itself which copies belong together.
+func (vol *Volume) wouldMixInstants(c *Copy, e evidence) bool {
+	if e.inUse || c.hasIndex() {
+		return false
+	}
+	return slices.ContainsFunc(volumeRef{vol, e.index}.withCommonWriter(), func(v volumeRef) bool {
+		return v.vol != vol && v.keepsOlderCopy()
+	})
+}
+
+// keepsOlderCopy reports whether only a user can replace the live copy, although a node has reported a newer one.
+func (v volumeRef) keepsOlderCopy() bool {
+	if v.live().trust != confirmed {
+		return false
+	}
+	own := v.vol.evidenceFor(v.live())
+	newer := v.vol.copiesWhere(func(c *Copy) bool {
+		e := v.vol.evidenceFor(c)
+		return c.state == stateUnclaimed && e.index == v.index && e.generation > own.generation
+	})
+	return len(newer) > 0
+}
+
 // createAutomatic starts the recovery of a lost copy without a user. Each member of a write set finds its target by
 // itself, so its move joins those of the others, and they pass the barriers and their checks together.
 func (mv *mover) createAutomatic(now time.Time, vol *Volume, index int, r MoveRequest, target placement.Node) *Move {
