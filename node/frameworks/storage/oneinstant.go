@@ -97,14 +97,23 @@ func (vol *Volume) isSetInDoubt(index int) bool {
 }
 
 // wouldMixInstants reports whether the adoption of an idle copy would start a writer on newer data of one volume, while
-// another one stays on an older generation. A running task shows by itself which copies belong together.
+// another one stays on older data. A running task shows by itself which copies belong together.
 func (vol *Volume) wouldMixInstants(c *Copy, e evidence) bool {
 	if e.inUse || c.hasIndex() {
 		return false
 	}
 	return slices.ContainsFunc(volumeRef{vol, e.index}.withCommonWriter(), func(v volumeRef) bool {
-		return v.vol != vol && v.keepsOlderCopy()
+		return v.vol != vol && (v.keepsOlderCopy() || v.staysAwayFrom(c.Host))
 	})
+}
+
+// staysAwayFrom reports whether the live copy is on another host as recorded, and no reported copy could replace it.
+func (v volumeRef) staysAwayFrom(host string) bool {
+	live := v.live()
+	if live.Host == host || !live.holdsData() || (live.trust != confirmed && live.trust != reported) {
+		return false
+	}
+	return !slices.ContainsFunc(v.vol.disputedCopies(), func(c *Copy) bool { return c.Host == host })
 }
 
 // keepsOlderCopy reports whether only a user can replace the live copy, although a node has reported a newer one.
