@@ -55,10 +55,29 @@ func (w *world) checkReplacementsRestored() {
 		hasSuccessor := slices.ContainsFunc(w.nodes, func(n *node) bool {
 			return n.replaces == w.peers[v.Agent] && n.predecessor() != nil && n.predecessor().Successor == n.peer()
 		})
-		if hasSuccessor && !w.restoreAttempts[v.Instance] {
+		if hasSuccessor && !w.restoreAttempts[v.Instance] && !w.hasCopiesOfPartOfSet(v) {
 			w.fail("replacement", "instance %d of %s is not restored on the replacement of its node", v.Index, v.Service)
 		}
 	}
+}
+
+// hasCopiesOfPartOfSet reports whether only some of a writer's lost volumes on a node have a copy. The rest would come
+// from backups of another instant, so a user has to choose.
+func (w *world) hasCopiesOfPartOfSet(lost storage.VolumeSet) bool {
+	catalog := w.scheduler().Storage()
+	ids := catalog.WriterVolumeIDs(lost.Service)
+	var with, without int
+	for _, v := range catalog.Volumes(nil) {
+		if v.State != storage.Lost || v.Agent != lost.Agent || !slices.Contains(ids, v.Service) {
+			continue
+		}
+		if len(w.completeCopiesOf(v)) > 0 {
+			with++
+		} else {
+			without++
+		}
+	}
+	return with > 0 && without > 0
 }
 
 var replacementMoves = []move{
