@@ -41,7 +41,7 @@ func (cat *Catalog) LiveBranch(service string, index int) (backups.Query, protec
 		q.Node = live.Host
 	}
 	b := cat.backups.branchOf(vol, live)
-	if live.IsLost() || !b.Since.IsZero() && b.Location != "" {
+	if live.IsLost() || (!b.Since.IsZero() && b.Location != "") {
 		q.Lineage, q.Since = b.Lineage, b.Since
 	}
 	return q, b
@@ -55,7 +55,10 @@ func (bs *backupSchedule) followSwitch(now time.Time, vol *Volume, m *Move) {
 	case m.Kind == Restore:
 		b := protection.Branch{Source: m.Secondary.ID(), Lineage: m.Transfer.Lineage}
 		if m.Transfer.Archive != "" { // an uploaded file cannot be read again
-			b.Location, b.Time, b.Secret, b.KeySecret = m.Transfer.Archive, m.Transfer.BackupTime, m.Secret, m.KeySecret
+			b.Location = m.Transfer.Archive
+			b.Time = m.Transfer.BackupTime
+			b.Secret = m.Secret
+			b.KeySecret = m.KeySecret
 		}
 		bs.startBranch(now, vol, m.Index, b)
 	case old != nil:
