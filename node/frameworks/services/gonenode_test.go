@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/storage"
 	"muster/offers/registry"
 )
@@ -108,4 +109,33 @@ func TestMovesKeepTheirFilledDirectoriesIfTheSourceIsGone(t *testing.T) {
 	w.wantPhases(storage.Failed, storage.Failed)
 	w.steps("lead", "wait 5s")
 	w.wantCopies("lost on a", "lost on a", "retained on b", "retained on b")
+}
+
+func TestRemedyForALostVolumeNamesTheTargetOfItsFailedMove(t *testing.T) {
+	persistent := newMoveWorld(t).beginCopy()
+	persistent.report(storage.Copied)
+	group := newGroupWorld(t)
+	group.must(group.startMove(nil))
+	group.reportOn(0, storage.Copied)
+
+	for _, w := range []moveWorld{persistent, group.moveWorld} {
+		w.cluster.Unoffered = func() []placement.Machine { return w.machines("b") }
+		m := w.move()
+		command := storage.AttachCommand(m.Secondary.ID(), 0)
+		expectRemedy := func(when string) {
+			got := w.s.Storage().ExplainLoss(m.Service, 0)
+			if !strings.Contains(got.Remedy, command) || strings.Contains(got.Cause, "neither a copy") {
+				t.Errorf("%s, %s: got %+v, want the command %s", m.Service, when, got, command)
+			}
+		}
+		if m.Service == "/db" {
+			w.steps("is db#1 GONE_BY_OPERATOR")
+		}
+		w.declareGone("a")
+		expectRemedy("after the failure")
+
+		w.must(w.s.Storage().CancelMove(w.now, m.ID))
+		w.steps("lead", "wait 5s")
+		expectRemedy("after the cancellation")
+	}
 }

@@ -110,7 +110,9 @@ func (vol *Volume) describeLoss(live *Copy) string {
 	if !vol.hasBackups() {
 		text, flag = text+", and has no scheduled backups", "FILE "+flag
 	}
-	return fmt.Sprintf("%s: run `muster volume restore %s %s`, or %s", text, vol.id, flag, vol.howToStartEmpty(live.Index))
+	// Launches call this too, so it does not search the nodes for orphans as explainLoss does.
+	return fmt.Sprintf("%s: run `muster volume restore %s %s`, or %s; first check `muster volume show %[2]s` for copies",
+		text, vol.id, flag, vol.howToStartEmpty(live.Index))
 }
 
 // restoresAutomatically reports whether the scheduler should start the restore of a lost instance. A restore that has

@@ -2,6 +2,8 @@ package storage
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/instance"
@@ -24,6 +26,10 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 	orphan, orphaned := cat.backups.newerOrphan(vol, live)
 	newest := request.from
 	damaged, _ := vol.chooseCopy(live, protection.AcceptDamage)
+	others := cat.possibleCopies(vol, live)
+	if possible || orphaned { // of the other copies, only an undated one may be newer
+		others = slices.DeleteFunc(others, func(v VolumeSet) bool { return !v.AsOf.IsZero() })
+	}
 	switch {
 	case vol.activeMove(live.Index) != nil:
 		v.Cause += ", and is being restored"
@@ -39,10 +45,16 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d`, which lists the choices", vol.id, live.Index)
 		return v
 	case !possible:
-		v.Cause += ", and has neither a copy nor scheduled backups"
+		fallback := fmt.Sprintf("run `muster volume restore %s FILE --index %d`, or %s", vol.id, live.Index,
+			vol.howToStartEmpty(live.Index))
+		if len(others) > 0 {
+			v.Cause += ", and has no scheduled backups"
+			fallback = suggestCopies(others, live.Index) + "; or " + fallback
+		} else {
+			v.Cause += ", and has neither a copy nor scheduled backups"
+		}
 		v.Remedy = fmt.Sprintf("if the disk is intact, join %s again, which for a worker also needs `muster node accept`; "+
-			"otherwise run `muster volume restore %s FILE --index %d`, or %s",
-			live.Host, vol.id, live.Index, vol.howToStartEmpty(live.Index))
+			"otherwise %s", live.Host, fallback)
 		return v
 	case newest.Damage != "":
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d --force`, which uses the damaged copy, or "+
@@ -63,6 +75,9 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 	if damaged.Damage != "" {
 		v.Cause += "; " + DescribeDamage(damaged)
 	}
+	if len(others) > 0 {
+		v.Remedy += "; alternatively, " + suggestCopies(others, live.Index)
+	}
 	if vol.latest().IsGlobal() {
 		if _, err := cat.mover.restoreAgent(vol, live.Index, request); err != nil {
 			v.Remedy = fmt.Sprintf("join a machine named %s, and %s", live.Host, v.Remedy)
@@ -71,6 +86,15 @@ func (cat *Catalog) explainLoss(vol *Volume, live *Copy) LostVolume {
 		v.Remedy = "join another node that may run it, or " + vol.allowAnotherNode() + "; then " + v.Remedy
 	}
 	return v
+}
+
+// suggestCopies gives the command for each result of possibleCopies.
+func suggestCopies(copies []VolumeSet, index int) string {
+	var choices []string
+	for _, v := range copies {
+		choices = append(choices, fmt.Sprintf("%s for the copy on %s", AttachCommand(v.Instance, index), v.Host))
+	}
+	return "run " + strings.Join(choices, " or ") + ", which may have the data, but not its latest changes"
 }
 
 func (vol *Volume) lossCause(live *Copy) string {

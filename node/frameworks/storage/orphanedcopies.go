@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/generation"
 )
@@ -41,7 +42,6 @@ func (bs *backupSchedule) newerOrphan(vol *Volume, live *Copy) (newest VolumeSet
 	known, _ := vol.newestCopy(live)
 	branch := bs.branchOf(vol, live)
 	newest.AsOf = slices.MaxFunc([]time.Time{known.AsOf, branch.Time}, time.Time.Compare)
-	only := !vol.latest().IsGlobal() && vol.highestIndex(vol.indexCount()-1) == 0
 	candidates := slices.DeleteFunc(vol.unusedCopies(), func(v VolumeSet) bool {
 		return vol.passive[v.Instance] == nil || vol.passive[v.Instance].state != stateUnclaimed
 	})
@@ -49,12 +49,58 @@ func (bs *backupSchedule) newerOrphan(vol *Volume, live *Copy) (newest VolumeSet
 		candidates = append(candidates, bs.orphanedCopies[id])
 	}
 	for _, v := range candidates {
-		related := v.CopyLineage == branch.Lineage || branch.Lineage == "" && only
+		related := vol.matchesLineage(v, branch.Lineage)
 		if v.Service == vol.id && related && v.AsOf.After(newest.AsOf) && bs.liveByID(v.Instance) == nil {
 			newest, found = v, true
 		}
 	}
 	return newest, found
+}
+
+// matchesLineage reports whether a dated copy has the data of an index, whose lineage is "" if it is unknown.
+func (vol *Volume) matchesLineage(v VolumeSet, lineage string) bool {
+	hasOneIndex := !vol.latest().IsGlobal() && vol.highestIndex(vol.indexCount()-1) == 0
+	return v.CopyLineage == lineage || (lineage == "" && hasOneIndex)
+}
+
+// possibleCopies returns the retained and orphaned copies that may have the data of a lost one, although no recovery
+// chooses them. One example is the target of a move that has failed because its source is gone.
+func (cat *Catalog) possibleCopies(vol *Volume, live *Copy) []VolumeSet {
+	copies := slices.DeleteFunc(vol.unusedCopies(), func(v VolumeSet) bool {
+		isIncomplete := vol.passive[v.Instance] != nil && !v.record.Complete()
+		return v.State != Retained || v.Live || isIncomplete || cat.IsOnRemovedNode(v)
+	})
+	if !vol.isDirectory {
+		copies = append(copies, cat.orphansOf(vol)...)
+	}
+
+	lineage := cat.backups.branchOf(vol, live).Lineage
+	return slices.DeleteFunc(copies, func(v VolumeSet) bool {
+		switch {
+		case v.CopyOf != instance.NoIndex:
+			return v.CopyOf != live.Index
+		case v.CopyLineage != "":
+			return !vol.matchesLineage(v, lineage)
+		default:
+			return vol.latest().IsGlobal() // it has the data of its own node
+		}
+	})
+}
+
+// orphansOf returns the orphaned reservations of a service that have volumes.
+func (cat *Catalog) orphansOf(vol *Volume) (orphans []VolumeSet) {
+	for _, m := range cat.agents.RecentMachines(cat.now) {
+		for _, r := range m.Reservations() {
+			if len(r.Volumes) == 0 || placement.ServiceOf(r.Instance) != vol.id {
+				continue
+			}
+			v, err := cat.findCopy(r.Instance, []placement.Machine{m})
+			if err == nil && v.State == Orphaned {
+				orphans = append(orphans, v)
+			}
+		}
+	}
+	return orphans
 }
 
 // mayHaveNewerData reports whether orphaned volumes were taken from their instance without a switch, which would have
