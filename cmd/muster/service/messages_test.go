@@ -39,3 +39,19 @@ func TestChangeOfOneServiceIgnoresTheWorkThatItTakesOver(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedMoveClaimsNoVolumesThatAreLost(t *testing.T) {
+	for _, c := range []struct{ command, state, want string }{
+		{"move db", "lost", "failed before it switched volumes"},
+		{"move db --cancel", "lost", "canceled: instance 0 of /db has lost its data on a"},
+		{"move db --cancel", "in use", "canceled: instance 0 of /db keeps its current volumes"},
+	} {
+		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"app":{"id":"/db"},"moves":[{"id":"m","kind":"move","serviceId":"/db","phase":"failed"}],
+				"volumes":[{"serviceId":"/db","index":0,"host":"a","state":%q}]}`, c.state)
+		}, "", strings.Fields(c.command)...)
+		if err != nil || !strings.Contains(out, c.want) {
+			t.Errorf("%s: got %q and %v, want %q", c.command, out, err, c.want)
+		}
+	}
+}

@@ -208,7 +208,20 @@ func cancelMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) 
 	}
 	return output.Show(c, moves, func(out *output.Printer) {
 		for _, m := range moves {
-			out.Line("canceled: %s keeps its current volumes, and no data was lost", volumeclient.InstanceName(m))
+			out.Line("canceled: %s", describeAfterCancel(c, nodes, m))
 		}
 	})
+}
+
+// describeAfterCancel describes the volumes with which a canceled move leaves its instance.
+func describeAfterCancel(c *cobra.Command, nodes *client.Client, m marathon.Move) string {
+	name := volumeclient.InstanceName(m)
+	sets, _ := serviceclient.GetVolumes(c, nodes, m.Service) // after a failure, `muster status` reports any loss
+	for _, v := range sets {
+		if v.State == storage.Lost && v.Index != nil && *v.Index == m.Index {
+			return fmt.Sprintf("%s has lost its data on %s: `muster volume show %s` lists the remaining copies", name,
+				v.Host, volumeclient.PlainName(m.Service))
+		}
+	}
+	return name + " keeps its current volumes"
 }

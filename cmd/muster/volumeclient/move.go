@@ -100,7 +100,7 @@ func DescribeMove(m marathon.Move) string {
 	var text string
 	switch {
 	case m.Phase == storage.Failed:
-		return fmt.Sprintf("the %s of %s failed, and it keeps its volumes: %s", m.Kind, name, m.Error)
+		return fmt.Sprintf("the %s of %s failed before it switched volumes: %s", m.Kind, name, m.Error)
 	case m.Reverting:
 		return fmt.Sprintf("%s is going back to %s: %s", name, m.FromHost, describeStep(m))
 	case m.Active() && m.Kind != storage.Relocation:
