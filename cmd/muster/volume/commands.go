@@ -46,6 +46,7 @@ func undeleteCommand() *cobra.Command {
 		})
 	c.Long = `Moves deleted volumes back to where they were. It never replaces other data. NAME is a volume or a trash entry
 from "muster volume list". It can also be a service, a group or a Compose project, which selects its last deletion.
+If the trash has several versions of a selected volume, the command only lists the entries, newest first.
 
 If a service was deleted too, undelete its volumes first and then create it again. It starts with its old data.`
 	c.Example = `  muster volume undelete db && muster service run db.yaml

@@ -119,10 +119,8 @@ func (all inventory) selectEntries(name string) (selected, earlier []Stored, _ e
 		return nil, nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
 	}
 	for n, v := range named {
-		if at := slices.IndexFunc(named[:n], v.competesWith); at >= 0 {
-			return nil, nil, fmt.Errorf("the entries %s (deleted %s ago) and %s (deleted %s ago) are versions of the "+
-				"same volume of %s: name one of them", named[at].Entry, output.Since(named[at].Deleted), v.Entry,
-				output.Since(v.Deleted), v.Owner)
+		if slices.ContainsFunc(named[:n], v.competesWith) {
+			return nil, nil, errSeveralVersions(named)
 		}
 	}
 	return all.where(func(v Stored) bool {
@@ -130,6 +128,21 @@ func (all inventory) selectEntries(name string) (selected, earlier []Stored, _ e
 			return o.Entry == v.Entry || o.isInstanceVolume() && v.isInstanceVolume() && o.Instance == v.Instance
 		})
 	}), earlier, nil
+}
+
+// errSeveralVersions leaves the choice to the user, because the newest version may be an empty replacement. It also
+// lists the entries that have no other version, because those have not come back either.
+func errSeveralVersions(entries []Stored) error {
+	var texts []string
+	for _, v := range sortNewestFirst(entries) {
+		texts = append(texts, fmt.Sprintf("%s (%s, deleted %s ago)", v.Entry, v.String(), output.Since(v.Deleted)))
+	}
+	return fmt.Errorf("the trash has several versions of the same volume, so nothing was undeleted. The entries are, "+
+		"newest first: %s. For each volume, name one of them: `muster volume undelete ENTRY`", strings.Join(texts, "; "))
+}
+
+func sortNewestFirst(entries []Stored) []Stored {
+	return slices.SortedStableFunc(slices.Values(entries), func(a, b Stored) int { return b.Deleted.Compare(a.Deleted) })
 }
 
 // hasOriginalOf reports whether an entry is only a copy of a volume that exists, in the trash or outside it.
@@ -153,7 +166,7 @@ const maxDeletionPause = 5 * time.Minute
 // splitLastDeletion separates the entries of the services and group volumes that the last deletion has affected from
 // those of the others.
 func splitLastDeletion(entries []Stored) (last, earlier []Stored) {
-	newestFirst := slices.SortedFunc(slices.Values(entries), func(a, b Stored) int { return b.Deleted.Compare(a.Deleted) })
+	newestFirst := sortNewestFirst(entries)
 	affected := map[string]bool{}
 	for n, v := range newestFirst {
 		if n > 0 && newestFirst[n-1].Deleted.Sub(v.Deleted) > maxDeletionPause {

@@ -1,6 +1,7 @@
 package volumeclient
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -126,5 +127,21 @@ func TestUndeleteOfAGroupSelectsItsLastDeletion(t *testing.T) {
 		if err != nil || got != want {
 			t.Errorf("%q: got %q (%v), want %q", name, got, err, want)
 		}
+	}
+}
+
+func TestUndeleteListsAllVersionsNewestFirst(t *testing.T) {
+	var all inventory
+	for minute, entry := range []string{"oldest", "single", "middle", "newest"} {
+		v := Stored{Kind: apitypes.GroupVolume, Owner: "/p1", ID: "data", Entry: entry}
+		v.Deleted = time.Unix(60*int64(minute), 0)
+		if entry == "single" {
+			v.ID = "logs"
+		}
+		all.Volumes = append(all.Volumes, v)
+	}
+	_, _, err := all.selectEntries("p1")
+	if err == nil || !regexp.MustCompile(`: newest .*; middle .*; single .*; oldest `).MatchString(err.Error()) {
+		t.Errorf("got %v", err)
 	}
 }
