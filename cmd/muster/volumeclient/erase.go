@@ -115,7 +115,10 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (strin
 			}
 		}
 	}
-	return strings.Join(slices.Compact(pending), ", "), nil
+	if len(pending) == 0 {
+		return "", nil
+	}
+	return strings.Join(slices.Compact(pending), ", ") + " to reach the trash", nil
 }
 
 // sameVolume also matches a copy of a group volume with its entry in the trash, which has another name.
@@ -139,15 +142,25 @@ func (v Stored) entryPath(suffix string) string {
 	return cli.NodePath(apitypes.TrashPath+"/"+v.Entry+suffix, v.Node, nil)
 }
 
+// quietWait is how long await prints no progress, because most waits are shorter.
+const quietWait = 3 * time.Second
+
 // await calls check until it no longer returns something to wait for, but at most for two minutes.
 func await(c *cobra.Command, check func() (pending string, err error)) error {
 	began := time.Now()
+	printer := progressPrinter{c: c}
 	wait := cli.Wait{Interval: 500 * time.Millisecond}
 	return wait.Await(c.Context(), func() (bool, error) {
 		pending, err := check()
-		if pending != "" && err == nil && time.Since(began) > 2*time.Minute {
-			err = fmt.Errorf("waiting for %s: timed out", pending)
+		if pending == "" || err != nil {
+			return pending == "", err
 		}
-		return pending == "", err
+		if time.Since(began) > 2*time.Minute {
+			return false, fmt.Errorf("waiting for %s: timed out", pending)
+		}
+		if time.Since(began) > quietWait {
+			printer.print("waiting", "waiting up to two minutes for "+pending)
+		}
+		return false, nil
 	})
 }
