@@ -152,8 +152,7 @@ func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volume
 	var stored []transfer.StoredBackup
 	switch a, err := serviceclient.GetApp(c, nodes, service); {
 	case cli.HasStatus(err, http.StatusNotFound) && len(sets)+len(onNodes) == 0:
-		return nil, fmt.Errorf("%s has no copies in the cluster's records: the service does not exist, or the group "+
-			"volume is new or deleted; see `muster volume list`", service)
+		return nil, explainUnknownName(c, nodes, service)
 	case err != nil && (len(sets)+len(onNodes) == 0 || cli.IsOutage(err)):
 		return nil, err
 	case err == nil && !a.IsResident() && len(sets)+len(onNodes) == 0:
@@ -164,6 +163,31 @@ func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volume
 		}
 	}
 	return mergeCopies(sets, onNodes, stored), nil
+}
+
+// explainUnknownName returns the error for an ID that has neither a service nor copies. It ignores failed requests,
+// which could only have improved the message.
+func explainUnknownName(c *cobra.Command, nodes *client.Client, id string) error {
+	var names []string
+	sets, _ := serviceclient.GetVolumes(c, nodes, "")
+	for _, v := range sets {
+		if name := volumeclient.PlainName(v.ServiceID); strings.HasPrefix(name, id+"/") {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		slices.Sort(names)
+		return fmt.Errorf("%s is a group: run `muster volume show NAME` with one of %s", id,
+			strings.Join(slices.Compact(names), ", "))
+	}
+
+	var list struct{ Apps []*marathon.App }
+	_ = nodes.GetJSON(c.Context(), "/v2/apps?pods=true&id="+url.QueryEscape(id+"/"), &list)
+	if slices.ContainsFunc(list.Apps, func(a *marathon.App) bool { return strings.HasPrefix(a.ID, id+"/") }) {
+		return fmt.Errorf("%s is a group: run `muster volume show NAME` with a volume from `muster volume list`", id)
+	}
+	return fmt.Errorf("%s has no copies in the cluster's records: the service does not exist, or the group volume is "+
+		"new or deleted; see `muster volume list`", id)
 }
 
 func mergeCopies(sets []marathon.VolumeSet, onNodes []volumeclient.Stored, stored []transfer.StoredBackup) []volumeCopy {
