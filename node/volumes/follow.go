@@ -197,7 +197,10 @@ func (set *copySet) writeJournal(ctx context.Context, t *mirror.Target, h journa
 		return file.Write(data)
 	}), h)
 	if err != nil && !errors.Is(context.Cause(ctx), errPreempted) { // a recovery must not wait
-		err = errors.Join(err, t.SaveReceived())
+		saveErr := t.SaveReceived()
+		if saveErr != nil && !errors.Is(err, saveErr) { // a journal repeats its first write error
+			err = fmt.Errorf("%w; save the received data: %w", err, saveErr)
+		}
 	}
 	set.closeInterrupted() // frees its space
 	if err != nil || growth == nil {

@@ -388,3 +388,13 @@ func TestVolumeThatATaskHasUsedIsNotOpenedAsACopy(t *testing.T) {
 	_, err := target.openCopy([]wire.Volume{{Role: used.Role, ID: used.ID}}, false)
 	expectError(t, err, "a task's data")
 }
+
+func TestFullDiskIsReportedOnce(t *testing.T) {
+	source, target := newCopyPair(t)
+	check(t, os.WriteFile(source.path("a/big"), randomBytes(1<<20), 0o600))
+	target.cfg.Reserve = 1
+	_, err := target.follow(source, 2)
+	if strings.Count(fmt.Sprint(err), errNoHeadroom.Error()) != 1 {
+		t.Errorf("got %q", err)
+	}
+}
