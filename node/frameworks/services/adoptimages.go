@@ -136,7 +136,7 @@ func (rec *recoverer) describeImageConflicts(sv *Service) []recovery.Difference 
 	d := recovery.NewDifference(recovery.ImageConflict, sv.id,
 		"%s may have run a newer image than the stored one on %s, "+
 			"so those instances do not restart", sv.id, hostsOf(conflicts))
-	d.Remedy = "if it has, run the service's current file, or `muster service restart --pull " + sv.id + "`"
+	d.Remedy = "if it has, run `muster service restart --pull " + sv.id + "`, or the service's file if that has changed"
 	d.Discard, d.OnDiscard = "use the stored image, although it may be older than the data", func(time.Time) {
 		for _, f := range conflicts {
 			rec.acceptImages(sv, rec.indexOfSighting(f))

@@ -2,6 +2,7 @@ package services
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/node/frameworks/instance"
@@ -135,4 +136,13 @@ func TestDigestIsAdoptedOnlyIfAllInstancesReportIt(t *testing.T) {
 
 func TestSecondRecoveryKeepsAnImageConflict(t *testing.T) {
 	recoverWithImage(t, newerPin, true).recoverAgain(newerPin, true).expectNext("")
+}
+
+func TestRemedyForAnImageConflictBeginsWithAPull(t *testing.T) {
+	all := recoverWithImage(t, newerPin, true).s.Differences(nil)
+	if !slices.ContainsFunc(all, func(d recovery.Difference) bool {
+		return strings.HasPrefix(d.Remedy, "if it has, run `muster service restart --pull /web`")
+	}) {
+		t.Errorf("got %+v", all)
+	}
 }
