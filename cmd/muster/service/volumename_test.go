@@ -57,3 +57,10 @@ func TestVolumeNamesSelectAnInstanceOrAGroupVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownVolumeIsQuotedAsTyped(t *testing.T) {
+	_, err := findVolume(nil, "mine", "/pay/uploads")
+	if err == nil || !strings.Contains(err.Error(), `has no volume "/pay/uploads"`) {
+		t.Errorf("got %v", err)
+	}
+}

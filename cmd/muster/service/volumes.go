@@ -79,10 +79,10 @@ copies and backups of a service's volumes, see "muster volume show".`
 // instance ID.
 func findVolume(list []marathon.VolumeSet, service, name string) (marathon.VolumeSet, error) {
 	var found []marathon.VolumeSet
-	name, _, _ = strings.Cut(name, "/") // `volume list` appends the mount point
+	id, _, _ := strings.Cut(name, "/") // `volume list` appends the mount point
 	for _, v := range list {
-		hasIndex := v.Index != nil && strconv.Itoa(*v.Index) == name
-		if hasIndex || v.InstanceID == name || len(name) >= storage.ShortIDLength && strings.HasPrefix(uuidOf(v), name) {
+		hasIndex := v.Index != nil && strconv.Itoa(*v.Index) == id
+		if hasIndex || v.InstanceID == id || (len(id) >= storage.ShortIDLength && strings.HasPrefix(uuidOf(v), id)) {
 			found = append(found, v)
 		}
 	}
