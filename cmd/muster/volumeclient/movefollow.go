@@ -151,6 +151,9 @@ func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, prin
 			return true, nil
 		}
 		text := fmt.Sprintf("starting %s on %s", InstanceName(m), m.Host)
+		if !a.IsGlobal() { // otherwise a lost volume may be another node's
+			text += describeLostGroupVolumes(c, nodes, m.Service)
+		}
 		f := a.LastFailure
 		if f != nil && strings.HasPrefix(f.TaskID, sets[at].InstanceID) &&
 			serviceclient.ParseTime(f.Timestamp).After(m.Finished) {
@@ -163,6 +166,18 @@ func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, prin
 		printer.print(text, text)
 		return false, nil
 	})
+}
+
+// describeLostGroupVolumes returns a suffix that names the lost group volumes for which a service waits, or "".
+func describeLostGroupVolumes(c *cobra.Command, nodes *client.Client, service string) (text string) {
+	sets, _ := serviceclient.GetAllVolumes(c, nodes, service) // the caller's next request reports an outage
+	for _, v := range sets {
+		if v.State == storage.Lost && v.GroupVolume != "" {
+			text += fmt.Sprintf("; %s is still lost: run `muster volume recover COPY` with a copy from "+
+				"`muster volume show %[1]s`, or restore a backup", v.GroupVolume)
+		}
+	}
+	return text
 }
 
 const maxStartFailures = 3
