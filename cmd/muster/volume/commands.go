@@ -45,7 +45,7 @@ func undeleteCommand() *cobra.Command {
 			return volumeclient.Undelete(c, nodes, args[0])
 		})
 	c.Long = `Moves deleted volumes back to where they were. It never replaces other data. NAME is a volume or a trash entry
-from "muster volume list". It can also be a service, a group or a Compose project, which selects its last deletion.
+from "muster volume list". It can also be a service, a group or a Compose project, which selects all its entries.
 If the trash has several versions of a selected volume, the command only lists the entries, newest first.
 
 If a service was deleted too, undelete its volumes first and then create it again. It starts with its old data.`

@@ -34,7 +34,7 @@ func TestUndeleteOfGroupOmitsTheCopiesOfItsVolumes(t *testing.T) {
 	all := inventory{Volumes: []Stored{
 		groupEntry("files", "1"), groupEntry("files~4f1c09ab", "2"), groupEntry("lost~4f1c09ac", "3"),
 	}}
-	got, _, err := all.selectEntries("shop")
+	got, err := all.selectEntries("shop")
 	if err != nil || len(got) != 2 || got[0].Entry != "1" || got[1].Entry != "3" {
 		t.Errorf("got %v and %v", got, err)
 	}

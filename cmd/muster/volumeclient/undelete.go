@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -31,7 +30,7 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 	if err != nil {
 		return err
 	}
-	entries, earlier, err := all.selectEntries(name)
+	entries, err := all.selectEntries(name)
 	if err != nil {
 		return err
 	}
@@ -49,10 +48,6 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 		if step != "" && !slices.Contains(steps, step) {
 			steps = append(steps, step)
 		}
-	}
-	for _, v := range earlier {
-		output.Notef(c, "warning: %s was deleted earlier (%s ago), and stays in the trash: to bring it back too, run "+
-			"`muster volume undelete %s`", v.String(), output.Since(v.Deleted), v.Entry)
 	}
 
 	if slices.ContainsFunc(entries, Stored.isInstanceVolume) {
@@ -106,43 +101,39 @@ func BelongsToGroup(v apitypes.Volume, id string) bool {
 	return strings.HasPrefix(v.Owner+"/", id+"/")
 }
 
-// selectEntries returns the entries that a name selects, with the other volumes of the same instances. Of a group, it
-// selects the last deletion, and returns the entries of earlier ones separately.
-func (all inventory) selectEntries(name string) (selected, earlier []Stored, _ error) {
+// selectEntries returns the entries that a name selects, with the other volumes of the same instances.
+func (all inventory) selectEntries(name string) ([]Stored, error) {
 	named := all.where(func(v Stored) bool { return v.trashed() && v.hasName(name) })
 	if len(named) == 0 {
-		named, earlier = splitLastDeletion(all.where(func(v Stored) bool {
+		named = all.where(func(v Stored) bool {
 			return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) && !all.hasOriginalOf(v)
-		}))
+		})
 	}
 	if len(named) == 0 {
-		return nil, nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
+		return nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
 	}
 	for n, v := range named {
 		if slices.ContainsFunc(named[:n], v.competesWith) {
-			return nil, nil, errSeveralVersions(named)
+			return nil, errSeveralVersions(named)
 		}
 	}
 	return all.where(func(v Stored) bool {
 		return v.trashed() && slices.ContainsFunc(named, func(o Stored) bool {
 			return o.Entry == v.Entry || o.isInstanceVolume() && v.isInstanceVolume() && o.Instance == v.Instance
 		})
-	}), earlier, nil
+	}), nil
 }
 
 // errSeveralVersions leaves the choice to the user, because the newest version may be an empty replacement. It also
 // lists the entries that have no other version, because those have not come back either.
 func errSeveralVersions(entries []Stored) error {
 	var texts []string
-	for _, v := range sortNewestFirst(entries) {
+	newestFirst := func(a, b Stored) int { return b.Deleted.Compare(a.Deleted) }
+	for _, v := range slices.SortedStableFunc(slices.Values(entries), newestFirst) {
 		texts = append(texts, fmt.Sprintf("%s (%s, deleted %s ago)", v.Entry, v.String(), output.Since(v.Deleted)))
 	}
 	return fmt.Errorf("the trash has several versions of the same volume, so nothing was undeleted. The entries are, "+
 		"newest first: %s. For each volume, name one of them: `muster volume undelete ENTRY`", strings.Join(texts, "; "))
-}
-
-func sortNewestFirst(entries []Stored) []Stored {
-	return slices.SortedStableFunc(slices.Values(entries), func(a, b Stored) int { return b.Deleted.Compare(a.Deleted) })
 }
 
 // hasOriginalOf reports whether an entry is only a copy of a volume that exists, in the trash or outside it.
@@ -158,31 +149,6 @@ func (all inventory) hasOriginalOf(v Stored) bool {
 		})
 	}
 	return false
-}
-
-// maxDeletionPause is the longest time between two entries that count as one deletion.
-const maxDeletionPause = 5 * time.Minute
-
-// splitLastDeletion separates the entries of the services and group volumes that the last deletion has affected from
-// those of the others.
-func splitLastDeletion(entries []Stored) (last, earlier []Stored) {
-	newestFirst := sortNewestFirst(entries)
-	affected := map[string]bool{}
-	for n, v := range newestFirst {
-		if n > 0 && newestFirst[n-1].Deleted.Sub(v.Deleted) > maxDeletionPause {
-			break
-		}
-		affected[v.ownerID()] = true
-	}
-
-	for _, v := range entries {
-		if affected[v.ownerID()] {
-			last = append(last, v)
-		} else {
-			earlier = append(earlier, v)
-		}
-	}
-	return last, earlier
 }
 
 func (v Stored) isInstanceVolume() bool { return v.Kind == apitypes.ServiceVolume && v.Directory == "" }

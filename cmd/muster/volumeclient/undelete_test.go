@@ -28,7 +28,7 @@ func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
 		"a": "ab", "11111111/logs": "ab", "22222222": "c", "shop": "abc", "/shop/db": "abc",
 		"shopping": "name one of them", "": "has no volume", "/": "has no volume",
 	} {
-		entries, _, err := all.selectEntries(name)
+		entries, err := all.selectEntries(name)
 		got := ""
 		for _, v := range entries {
 			got += v.Entry
@@ -60,7 +60,7 @@ func TestUndeleteSelectsAStandbyCopyOnlyIfNamedOrTheLastCopy(t *testing.T) {
 		entry("a", "/shop/db", 1, new(0)), entry("b", "/shop/db", 0, nil), entry("c", "/shop/till", 0, nil),
 	}}
 	for name, want := range map[string]string{"/shop/db": "a", "/shop": "ac", "b": "b"} {
-		entries, _, err := all.selectEntries(name)
+		entries, err := all.selectEntries(name)
 		got := ""
 		for _, v := range entries {
 			got += v.Entry
@@ -101,12 +101,12 @@ func TestRepeatedUndeleteSelectsNoCopies(t *testing.T) {
 		{Kind: apitypes.ServiceVolume, Owner: "/shop/db", ID: "live", Instance: "live", Generation: 1},
 		{Kind: apitypes.ServiceVolume, Owner: "/shop/db", ID: "standby", Instance: "standby", Entry: "b"},
 	}}
-	if entries, _, err := all.selectEntries("shop"); err == nil {
+	if entries, err := all.selectEntries("shop"); err == nil {
 		t.Errorf("got %+v", entries)
 	}
 }
 
-func TestUndeleteOfAGroupSelectsItsLastDeletion(t *testing.T) {
+func TestUndeleteOfAGroupSelectsEarlierDeletionsToo(t *testing.T) {
 	var all inventory
 	add := func(entry, service string, index int, minute int64) {
 		all.Volumes = append(all.Volumes, Stored{
@@ -118,10 +118,10 @@ func TestUndeleteOfAGroupSelectsItsLastDeletion(t *testing.T) {
 	add("b", "/shop/db", 0, 0) // the node of the other instance was down
 	add("c", "/shop/web", 0, 12)
 	add("d", "/shop/db", 1, 13)
-	for name, want := range map[string]string{"shop": "bcd, a", "shop/unrelated": "a, "} {
-		entries, earlier, err := all.selectEntries(name)
+	for name, want := range map[string]string{"shop": "abcd", "shop/unrelated": "a"} {
+		entries, err := all.selectEntries(name)
 		got := ""
-		for _, v := range slices.Concat(entries, []Stored{{Entry: ", "}}, earlier) {
+		for _, v := range entries {
 			got += v.Entry
 		}
 		if err != nil || got != want {
@@ -140,7 +140,7 @@ func TestUndeleteListsAllVersionsNewestFirst(t *testing.T) {
 		}
 		all.Volumes = append(all.Volumes, v)
 	}
-	_, _, err := all.selectEntries("p1")
+	_, err := all.selectEntries("p1")
 	if err == nil || !regexp.MustCompile(`: newest .*; middle .*; single .*; oldest `).MatchString(err.Error()) {
 		t.Errorf("got %v", err)
 	}
