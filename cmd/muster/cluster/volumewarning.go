@@ -47,17 +47,22 @@ func volumeWarning(v marathon.VolumeSet, permanent bool) string {
 }
 
 func groupVolumeWarning(v marathon.VolumeSet, permanent bool) string {
-	users := "its users"
-	if len(v.Users) == 0 && !storage.IsClaimVolume(v.ServiceID) { // the leader lists only services
-		users = "any jobs that mount it"
-	}
-	text := fmt.Sprintf("the volume %s is on %s: ", v.GroupVolume, v.Host)
+	users := nameUsers(v)
 	if permanent {
-		return text + "its data stays behind, and " + users + " wait for a recovery or a restore"
+		return fmt.Sprintf("the volume %s is on %s: its data stays behind, and %s wait for a recovery or a restore",
+			v.GroupVolume, v.Host, users)
 	}
-	text += users + " will be down until the node is reactivated"
+	text := fmt.Sprintf("the volume %s is on %s: %s will be down until the node is reactivated",
+		v.GroupVolume, v.Host, users)
 	if v.Global {
 		return text
 	}
 	return text + " (see --move-volumes)"
+}
+
+func nameUsers(v marathon.VolumeSet) string {
+	if len(v.Users) == 0 && !storage.IsClaimVolume(v.ServiceID) { // the leader lists only services
+		return "any jobs that mount it"
+	}
+	return "its users"
 }
