@@ -129,7 +129,7 @@ func (vol *Volume) recordListedCopy(found *Copy, listed protection.ShelvedCopy) 
 		found.Index = live.Index
 	}
 	competes := vol.recovery != nil && live != nil && listed.Generation > 0 &&
-		(vol.bindsUsers() || listed.Generation > generation.First)
+		(vol.bindsUsers() || listed.Generation > generation.First || vol.hasTakenPlaceOf(live, node, listed))
 
 	switch {
 	case live != nil && live.Agent == found.Agent && vol.isPlaceholderFor(live, listed):
@@ -150,6 +150,12 @@ func (vol *Volume) recordListedCopy(found *Copy, listed protection.ShelvedCopy) 
 			vol.observe(found, seenIdle)
 		}
 	}
+}
+
+// hasTakenPlaceOf reports whether a node has installed another copy where a recovered record expects its own. A copy
+// that has started anew, or was adopted under another ID, has the first generation like that of any other node.
+func (vol *Volume) hasTakenPlaceOf(live *Copy, n *placement.Node, listed protection.ShelvedCopy) bool {
+	return listed.Installed && live == vol.liveOnNode(n) && live.trust != confirmed && !live.IsProvisional()
 }
 
 // observeListed names what a node's list says about a recorded directory.
