@@ -56,7 +56,7 @@ type LiveCopy struct {
 	Node        *Node  // nil if the agent is not in the cluster
 	Wait        string // why no task may start on it, or ""
 	JobsWait    string // why no job may, or ""
-	NewWait     string // why no task may write to it together with new persistent volumes, or ""
+	NewWait     string // why no task may write to it together with new volumes, or ""
 	Drained     bool   // its node is being drained, or has been
 	Exists      bool   // its node has confirmed it, so no task may create it
 
@@ -240,7 +240,7 @@ func (homes VolumeHomes) HasLeft(mounts []definition.GroupMount, agent string) b
 func (homes VolumeHomes) AddCopiesLabel(labels map[string]string, mounts []definition.GroupMount, agent string) {
 	var names []string
 	for _, m := range mounts {
-		if slices.ContainsFunc(homes[m.Name].Copies, func(c LiveCopy) bool { return c.Agent == agent && c.Exists }) {
+		if homes[m.Name].existsOn(agent) {
 			names = append(names, m.Name)
 		}
 	}
@@ -251,15 +251,31 @@ func (homes VolumeHomes) AddCopiesLabel(labels map[string]string, mounts []defin
 
 // Exclusion returns why a user's tracked volumes keep it from starting on a node, or "".
 func (homes VolumeHomes) Exclusion(u VolumeUser, n *Node) string {
+	writesNew := homes.writesNewVolume(u, n.Agent)
 	for _, m := range u.Mounts {
-		if why := homes[m.Name].exclusion(u, m, n); why != "" {
+		if why := homes[m.Name].exclusion(u, m, n, writesNew); why != "" {
 			return fmt.Sprintf("the volume %s %s", homes[m.Name].Path, why)
 		}
 	}
 	return ""
 }
 
-func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) string {
+// writesNewVolume reports whether a user would write to a persistent or tracked volume that an agent does not have yet.
+func (homes VolumeHomes) writesNewVolume(u VolumeUser, agent string) bool {
+	if !u.IsJob && !u.Resident && u.App.IsResident() {
+		return true
+	}
+	return slices.ContainsFunc(u.Mounts, func(m definition.GroupMount) bool {
+		h, tracked := homes[m.Name]
+		return tracked && m.Writable && !h.existsOn(agent)
+	})
+}
+
+func (h VolumeHome) existsOn(agent string) bool {
+	return slices.ContainsFunc(h.Copies, func(c LiveCopy) bool { return c.Agent == agent && c.Exists })
+}
+
+func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node, writesNew bool) string {
 	if h.Wait != "" {
 		return h.Wait
 	}
@@ -271,10 +287,10 @@ func (h VolumeHome) exclusion(u VolumeUser, m definition.GroupMount, n *Node) st
 
 	for _, c := range h.Copies {
 		switch {
+		case c.Agent == n.Agent && m.Writable && writesNew && c.NewWait != "":
+			return cmp.Or(c.Wait, c.NewWait)
 		case c.Agent == n.Agent && u.IsJob:
 			return cmp.Or(c.Wait, c.JobsWait)
-		case c.Agent == n.Agent && m.Writable && !u.Resident && u.App.IsResident():
-			return cmp.Or(c.Wait, c.NewWait)
 		case c.Agent == n.Agent:
 			return c.Wait
 		case c.Host == n.Host:
