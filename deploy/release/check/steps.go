@@ -44,7 +44,8 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 	}, tagged, []step{
 		{"test-compat", 40 * time.Minute, "make test-compat", []requirement{root, micromamba}},
 		{"test-matrix", 40 * time.Minute, "make test-matrix", []requirement{root}},
-		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
+		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000 -volume-histories 500' " +
+			"KUBERNETES_HISTORIES=100", nil},
 		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
 		{"faults-standby", limit, "make faults-standby STANDBY='--losses 5 --interval 5s'", []requirement{root}},
