@@ -22,6 +22,7 @@ type evidence struct {
 	generation         uint64 // the best known one
 	reportedGeneration uint64 // 0 if the node has reported no reservation
 	history            string // the origin of its lineage; "" if it has none yet
+	lineage            string // of a listed directory
 
 	inUse    bool // a task had it when the node reported
 	running  bool // that task may still run
@@ -38,6 +39,7 @@ func (vol *Volume) evidenceFor(c *Copy) evidence {
 		listed := vol.group.listed[c.id]
 		m, known := vol.agents.ByID[c.Agent]
 		e.generation = max(e.generation, listed.Generation)
+		e.lineage = listed.Lineage
 		e.history = backups.LineageOrigin(listed.Lineage)
 		e.confined = known && m.Confined()
 		e.inUse = listed.InUse && known && (!e.confined || vol.hasUsersOn(c.Agent))
@@ -193,7 +195,20 @@ func (vol *Volume) isCurrent(c *Copy, e evidence) bool {
 			return false
 		}
 	}
+	if holder != nil && !e.inUse && vol.hasOtherBranch(e, holder) {
+		return false
+	}
 	return holder == nil || vol.supersedes(e, holder)
+}
+
+// hasOtherBranch reports whether a restore has begun a branch that is neither a copy's nor the holder's. Two leaders may
+// have raised the generations of the branches, so those do not tell which has the last writes.
+func (vol *Volume) hasOtherBranch(e evidence, holder *Copy) bool {
+	known := []string{"", e.lineage, vol.evidenceFor(holder).lineage}
+	return slices.ContainsFunc(vol.disputedCopies(), func(rival *Copy) bool {
+		r := vol.evidenceFor(rival)
+		return r.index == e.index && !slices.Contains(known, r.lineage)
+	})
 }
 
 // supersedes reports whether a copy is provably newer than the one that has its index.
