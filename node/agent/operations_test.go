@@ -270,6 +270,37 @@ func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 	})
 }
 
+// The leader would wait forever for the status of such an operation, and never finish a drain of the agent.
+func TestRegistrationOmitsAnAcknowledgedOperation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		r.apply("r", reserveOp(reserved(t, "cpus:1")...))
+		r.settle()
+		register := func() []*mesos.Operation {
+			r.connect()
+			all := r.leader.Registrations()
+			return all[len(all)-1].GetOperations()
+		}
+		listed := register()
+		if len(listed) != 1 {
+			t.Fatalf("the agent lists %v before the acknowledgement, want its operation", listed)
+		}
+
+		hung := make(chan struct{})
+		defer close(hung)
+		r.world.during = func() { <-hung }
+		ack := &protocol.AcknowledgeOperation{
+			OperationUuid: listed[0].GetUuid().GetValue(), StatusUuid: listed[0].GetLatestStatus().GetUuid().GetValue(),
+		}
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_AcknowledgeOperation{AcknowledgeOperation: ack}})
+		r.settle()
+		if listed := register(); len(listed) != 0 {
+			t.Errorf("the agent lists %v while it stores the acknowledgement, want nothing", listed)
+		}
+	})
+}
+
 func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

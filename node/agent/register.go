@@ -73,7 +73,8 @@ func (a *Agent) register() {
 		m.TlsOnly = new(true)
 	}
 	m.PermittedDevices, m.Devices = a.cfg.Devices.Paths(), a.devices
-	m.Operations, m.Volumes = a.operations.Messages(), a.volumeHistories()
+	m.Operations = a.operations.Unacknowledged()
+	m.Volumes = a.volumeHistories()
 	listed := make(map[string]bool)
 	addFramework := func(f *workload.Framework) {
 		if !listed[f.ID] {

@@ -102,6 +102,15 @@ func (q *Queue) Messages() []*mesos.Operation {
 	return list
 }
 
+// Unacknowledged returns the operations for a registration. A leader keeps each one until its status arrives, so this
+// omits those whose acknowledgement is only waiting for its checkpoint.
+func (q *Queue) Unacknowledged() []*mesos.Operation {
+	return slices.DeleteFunc(q.Messages(), func(msg *mesos.Operation) bool {
+		o := q.all[string(msg.GetUuid().GetValue())]
+		return o != nil && o.delivery.Acknowledged
+	})
+}
+
 func (q *Queue) publish() { q.Published.SetOperations(q.Messages()) }
 
 // DiscardPending discards all operations, except for an operation that has already started. It is called when the agent
