@@ -134,6 +134,7 @@ func runClusters(ctx context.Context, o options) error {
 			err = os.RemoveAll(dir)
 		}
 		if err != nil {
+			fmt.Printf("seed %d has failed: %v\n", o.seed, err) // the run continues, perhaps for hours
 			failures = append(failures, fmt.Errorf("seed %d (logs and disks are in %s): %w", o.seed, dir, err))
 		}
 		if ctx.Err() != nil || o.duration <= clusterLifetime {
