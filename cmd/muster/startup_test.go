@@ -13,7 +13,8 @@ import (
 func TestPackageInitializationIsCheap(t *testing.T) {
 	const maxTotal, maxPerOwnPackage = 65_000, 2_000
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.list=^$")
-	cmd.Env = []string{"GODEBUG=inittrace=1,gctrace=1"}
+	// Each processor that initialization happens to run on caches spans of its own, which count as used heap.
+	cmd.Env = []string{"GODEBUG=inittrace=1,gctrace=1", "GOMAXPROCS=1"}
 	trace, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, trace)
