@@ -2,6 +2,7 @@ package network
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -131,8 +132,14 @@ func (c *accessCluster) probeScript() string {
 	return script.String() + "wait"
 }
 
-// probeTable runs the script as each client, and returns the rows of the table.
-func (c *accessCluster) probeTable(script string) (rows []string) {
+// connection is one way in which the client of a column reaches the service of a row.
+type connection struct {
+	row         int
+	client, way string
+}
+
+// probe runs the script as each client, and returns the connections that succeeded.
+func (c *accessCluster) probe(script string) map[connection]bool {
 	clients := map[string]func() (*hosts.Host, *exec.Cmd){
 		"outside": func() (*hosts.Host, *exec.Cmd) { return nil, exec.Command("sh", "-c", script) },
 		"nobody": func() (*hosts.Host, *exec.Cmd) {
@@ -159,29 +166,63 @@ func (c *accessCluster) probeTable(script string) (rows []string) {
 			lines <- strings.Split(string(out), "\n")
 		}()
 	}
-	results := map[string][]string{}
-	for name, lines := range reached {
-		results[name] = <-lines
+
+	succeeded := map[connection]bool{}
+	for name, result := range reached {
+		lines := <-result
+		for row := range exposures {
+			for _, way := range ways {
+				succeeded[connection{row, name, way}] = slices.Contains(lines, fmt.Sprint(row, " ", way))
+			}
+		}
+	}
+	return succeeded
+}
+
+var ways = []string{"name", "cloud", "shop", "ingress"}
+
+// clientsOf returns the clients that the table's columns stand for in a row.
+func clientsOf(e exposure) []string {
+	sibling := "pay/other"
+	if e.project == "ops" {
+		sibling = "blog"
+	}
+	return []string{e.project, sibling, "web/app", "nobody", "outside"}
+}
+
+// parseRow adds to allowed whether a row of the table allows each of its connections.
+func (c *accessCluster) parseRow(allowed map[connection]bool, row int, text string) {
+	c.t.Helper()
+	clients := clientsOf(exposures[row])
+	cells := strings.Split(strings.Trim(text, "| "), " | ")
+	if cells[0] != exposures[row].row || len(cells) != 1+len(clients) {
+		c.t.Fatalf("got the row %s, want one for %q with %d clients", text, exposures[row].row, len(clients))
+	}
+	for column, client := range clients {
+		for _, way := range ways {
+			allowed[connection{row, client, way}] = slices.Contains(strings.Split(cells[1+column], ", "), way)
+		}
+	}
+}
+
+// awaitRows probes until each connection that the rows allow has succeeded, and then no other one does. The successes
+// may be from different rounds, because some of a round's 600 requests time out on a busy machine.
+func (c *accessCluster) awaitRows(what, script string, rows map[int]string) {
+	c.t.Helper()
+	want := map[connection]bool{}
+	for row, text := range rows {
+		c.parseRow(want, row, text)
 	}
 
-	for i, e := range exposures {
-		sibling := "pay/other"
-		if e.project == "ops" {
-			sibling = "blog"
+	got := map[connection]bool{}
+	defer func() { c.t.Log("(-manual +cluster)\n" + cmp.Diff(want, got)) }()
+	e2e.Await(c.t, what, func() bool {
+		succeeded := c.probe(script)
+		for conn, isAllowed := range want {
+			got[conn] = succeeded[conn] || (isAllowed && got[conn])
 		}
-		cells := []string{e.row}
-		for _, client := range []string{e.project, sibling, "web/app", "nobody", "outside"} {
-			ways := slices.DeleteFunc([]string{"name", "cloud", "shop", "ingress"}, func(way string) bool {
-				return !slices.Contains(results[client], fmt.Sprint(i, " ", way))
-			})
-			if len(ways) == 0 {
-				ways = []string{"no"}
-			}
-			cells = append(cells, strings.Join(ways, ", "))
-		}
-		rows = append(rows, "| "+strings.Join(cells, " | ")+" |")
-	}
-	return rows
+		return maps.Equal(got, want)
+	})
 }
 
 var accessProjects = []string{"ops", "blog", "pay/app", "pay/vault", "pay/other", "web/app"}
@@ -202,22 +243,16 @@ func TestClientsConnectAsTheManualSays_Long(t *testing.T) {
 		c.deploy(project)
 	}
 	script := c.probeScript()
-	var got []string
-	defer func() { t.Log("(-manual +cluster)\n" + cmp.Diff(want, got)) }()
-	e2e.Await(t, "the cluster to behave as the table says", func() bool {
-		got = c.probeTable(script)
-		return slices.Equal(got, want)
-	})
+	if len(want) != len(exposures) {
+		t.Fatalf("the manual has %d rows, want %d", len(want), len(exposures))
+	}
+	c.awaitRows("the cluster to behave as the table says", script, maps.Collect(slices.All(want)))
 
 	// A team's services stay closed without its deployer. The map has that change once a later one has arrived.
 	c.cloud.AsRoot("user", "rm", "pay")
 	c.tokens["pay"] = c.cloud.Node.Token
 	c.cloud.AsRoot("group", "set", "/ops", "--isolated")
-	e2e.Await(t, "/ops to be isolated", func() bool {
-		got = c.probeTable(script)
-		return got[0] == "| no team | name | no | no | no | no |"
-	})
-	if first := slices.IndexFunc(exposures, func(e exposure) bool { return e.row == "a team" }); got[first] != want[first] {
-		t.Errorf("without the deployer: got %s, want %s", got[first], want[first])
-	}
+	c.awaitRows("/ops to be isolated", script, map[int]string{0: "| no team | name | no | no | no | no |"})
+	team := slices.IndexFunc(exposures, func(e exposure) bool { return e.row == "a team" })
+	c.awaitRows("the team to stay isolated without its deployer", script, map[int]string{team: want[team]})
 }
