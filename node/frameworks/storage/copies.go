@@ -131,6 +131,18 @@ func (vol *Volume) copiesOfMoves() (out []VolumeSet) {
 	return out
 }
 
+// linksRetainedCopy reports whether a finished move has continued the data of a copy that an earlier move retains.
+// Without its record, copiesOfMoves could not tell that the retained copy is an ancestor of the live one.
+func (vol *Volume) linksRetainedCopy(m *Move) bool {
+	if m.Phase != Switched || !m.KeepsLineage() {
+		return false
+	}
+	return slices.ContainsFunc(vol.moves, func(earlier *Move) bool {
+		precedes := ByStart(earlier, m) < 0 && earlier.Successor == m.Source && earlier.KeepsLineage()
+		return precedes && (earlier.Secondary != nil || vol.linksRetainedCopy(earlier))
+	})
+}
+
 // retainsOtherWrites reports whether the volumes that a finished move has retained may have writes that no user has
 // chosen to give up. live tells whether the current volumes descend from them.
 func (vol *Volume) retainsOtherWrites(m *Move, live bool) bool {
