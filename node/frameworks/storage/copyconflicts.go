@@ -112,6 +112,7 @@ func (cat *Catalog) describeLeftCopy(vol *Volume, live *Copy) recovery.Differenc
 
 // fallbackFor returns the newest other copy, if the node of the live copy lacks it or cannot adopt it. A user has
 // then dismissed all used copies, or a move has not installed its target. Used copies come before complete ones.
+// A copy on a node that has left the cluster cannot be chosen, so it does not count.
 func (vol *Volume) fallbackFor(live *Copy) (newest *Copy) {
 	if !vol.keepsFailing(live) || (!live.IsProvisional() && !vol.group.arrangements[live.ID()].missing) {
 		return nil
@@ -119,7 +120,7 @@ func (vol *Volume) fallbackFor(live *Copy) (newest *Copy) {
 	for _, id := range slices.Sorted(maps.Keys(vol.passive)) {
 		c := vol.passive[id]
 		hasData := c.generation > 0 || !c.Undated
-		if c.state != stateUnclaimed || c.Index != live.Index || !hasData {
+		if c.state != stateUnclaimed || c.Index != live.Index || !hasData || !vol.isInCluster(c) {
 			continue
 		}
 		if newest == nil || cmp.Or(cmp.Compare(c.generation, newest.generation), c.Time.Compare(newest.Time)) > 0 {
@@ -139,7 +140,7 @@ func (vol *Volume) preferStandby(live, other *Copy) *Copy {
 	}
 	newest := other
 	for _, c := range vol.followersOf(live.ID()) {
-		if c.state == stateStandby && (newest.Undated || c.Time.After(newest.Time)) {
+		if c.state == stateStandby && vol.isInCluster(c) && (newest.Undated || c.Time.After(newest.Time)) {
 			newest = c
 		}
 	}
@@ -286,6 +287,13 @@ func AttachCommand(id string, index int) string {
 		return fmt.Sprintf("`muster volume recover %s`", CopyID(id))
 	}
 	return fmt.Sprintf("`muster volume recover %s --index %d`", CopyID(id), index)
+}
+
+// isInCluster reports whether a copy's machine is a node of the cluster, under any agent ID.
+func (cat *core) isInCluster(c *Copy) bool {
+	agent := cat.currentAgent(c)
+	_, known := cat.agents.ByID[agent]
+	return known
 }
 
 func (vol *Volume) isInstalled(c *Copy) bool {

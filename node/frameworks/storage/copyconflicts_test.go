@@ -3,6 +3,9 @@ package storage
 import (
 	"testing"
 	"time"
+
+	"muster/node/frameworks/agents"
+	"muster/node/frameworks/placement"
 )
 
 func TestFallbackPrefersANewerStandbyCopy(t *testing.T) {
@@ -22,8 +25,13 @@ func TestFallbackPrefersANewerStandbyCopy(t *testing.T) {
 		live.generation = 3
 		follower := addCopy(vol, 0, "b", standby)
 		follower.Time = passed
+		other := &Copy{generation: c.generation, passRecord: &c.record}
+		if vol.preferStandby(live, other) != other {
+			t.Errorf("%s: got the standby copy, although its node is not in the cluster", name)
+		}
 
-		got := vol.preferStandby(live, &Copy{generation: c.generation, passRecord: &c.record})
+		vol.agents.ByID[follower.Agent] = agents.Member{Node: &placement.Node{Agent: follower.Agent}, State: agents.Active}
+		got := vol.preferStandby(live, other)
 		if (got == follower) != c.wantStandby {
 			t.Errorf("%s: got the standby copy: %v, want %v", name, got == follower, c.wantStandby)
 		}
