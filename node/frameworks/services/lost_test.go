@@ -282,6 +282,17 @@ func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
 	})
 }
 
+func TestRestoreOnReplacementFailsImmediatelyWithoutACommonBackup(t *testing.T) {
+	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
+		w.declareReplacement("agent-b")
+		w.wantStart("b:a", false)
+		w.report(storage.NoCommonBackup)
+		if got := w.move().Phase; got != storage.Failed {
+			t.Errorf("got the phase %s, want %s", got, storage.Failed)
+		}
+	})
+}
+
 func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
 	for _, mode := range []string{"replicated", "global"} {
 		for _, swap := range []bool{false, true} { // covers both orders of the IDs

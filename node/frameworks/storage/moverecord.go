@@ -137,6 +137,7 @@ const (
 	FailedPermanently                    // no further attempt can succeed
 	Outdated                             // a node has newer volumes than the move expects
 	Damaged                              // From has failed its check; the error names the files
+	NoCommonBackup                       // the store is readable, but has no backups of one instant for the writer
 )
 
 // MoveReport is a report of the worker.

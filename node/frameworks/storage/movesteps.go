@@ -170,7 +170,7 @@ func (m *Move) Record(r MoveReport, obstructed bool) moveStep {
 	case Outdated:
 		return moveStep{action: stepGiveUp, Reason: r.Error}
 
-	case FailedPermanently, Damaged:
+	case FailedPermanently, Damaged, NoCommonBackup:
 		return fail(r.Error)
 	}
 

@@ -3,6 +3,8 @@ package storage
 import (
 	"errors"
 	"regexp"
+	"slices"
+	"strings"
 
 	"muster/node/frameworks/definition"
 )
@@ -44,4 +46,14 @@ func (cat *Catalog) WithPlainNames(err error) error {
 		}
 	}
 	return err
+}
+
+// JoinVolumeNames lists several volumes as the subject of a sentence. The instances of a service have one name, which
+// appears once.
+func JoinVolumeNames(names []string) string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) == 1 {
+		return "the instances of " + names[0]
+	}
+	return strings.Join(names, " and ")
 }

@@ -175,7 +175,7 @@ func (set restoreSet) chooseLatest(fetched Listings) error {
 	if latest == nil {
 		return invalid("/from", "%s have the same writer, but %s has no latest backup of them from one instant. "+
 			"Nothing was changed. Give the full name of a backup, or restore each volume with --single-volume",
-			strings.Join(names, " and "), set[0].directory())
+			storage.JoinVolumeNames(names), set[0].directory())
 	}
 	for n, b := range latest {
 		set[n].Archive = joinLocation(set[n].directory(), b.File())

@@ -26,6 +26,7 @@ type Catalog interface {
 type definitions interface {
 	App(id string) *definition.App
 	PoolMismatch(a *definition.App, agent string) string
+	PlainNames(text string) string
 }
 
 type moveRecords interface {

@@ -63,6 +63,8 @@ func outcomeOf(err error) storage.MoveOutcome {
 	switch failure, ok := errors.AsType[*wire.Error](err); {
 	case errors.Is(err, errNotCreated):
 		return storage.NotCreated
+	case errors.Is(err, errNoCommonBackup):
+		return storage.NoCommonBackup
 	case ok && failure.Outdated:
 		return storage.Outdated
 	case ok && failure.Permanent:

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -241,6 +240,8 @@ func (w *Worker) holdSnapshot(
 
 const singleVolumeAdvice = "name a backup that `muster volume show` lists, or restore one volume with --single-volume"
 
+var errNoCommonBackup = errors.New("no backups of the same instant")
+
 // chooseCommonBackup returns m with the name of the newest backup of an instant for which the other volumes that are
 // being restored have backups too. It returns m unchanged if there are no such volumes.
 func (v moveAttempt) chooseCommonBackup(ctx context.Context, m storage.Move, reader Node) (storage.Move, error) {
@@ -254,36 +255,84 @@ func (v moveAttempt) chooseCommonBackup(ctx context.Context, m storage.Move, rea
 	own.VolumeSet = storage.VolumeSet{Service: m.Service, Index: m.Index}
 	own.Role = m.Secondary.Role
 	own.Backup.To, own.Backup.Secret = m.Archive, m.Secret
+	all := append([]storage.BackupStatus{own}, others...)
+	names, err := v.plainNames(ctx, all)
+	if err != nil {
+		return m, err
+	}
+
 	var lists []backups.Listing
-	var names []string
-	for n, b := range append([]storage.BackupStatus{own}, others...) {
+	var branches []protection.Branch
+	var compared []string
+	for n, b := range all {
 		store, err := v.Store(b.Backup.To, b.Backup.Secret, b.Service, b.Role)
 		if err != nil {
 			return m, err
 		}
-		var list backups.Listing
-		if list.Query, _, err = v.liveBranch(ctx, b.Service, b.Index); err != nil {
+		query, branch, err := v.liveBranch(ctx, b.Service, b.Index)
+		if err != nil {
 			return m, err
 		}
-		if list.Backups, err = v.listOn(ctx, reader, b.Service, store); err != nil {
+		listed, err := v.listOn(ctx, reader, b.Service, store)
+		if err != nil {
 			return m, err
 		}
-		if _, err := backups.Latest(list.Backups, list.Query); err == nil {
-			lists, names = append(lists, list), append(names, b.Service)
-		} else if n == 0 && errors.Is(err, backups.ErrNoBackup) && m.Together != "" {
+
+		_, err = backups.Latest(listed, query)
+		if n == 0 && errors.Is(err, backups.ErrNoBackup) && m.Together != "" {
 			return m, permanent(fmt.Sprintf("%s has no verified backup in %s, and has the same writer as %s: %s",
-				m.Service, m.Archive, others[0].Service, singleVolumeAdvice))
-		} else if n == 0 { // the restore reports that, or returns to the start of its branch
+				names[0], m.Archive, names[1], singleVolumeAdvice))
+		}
+		if n == 0 && err != nil { // the restore reports that, or returns to the start of its branch
 			return m, nil
-		} else if errors.Is(err, backups.ErrNoneSince) { // that volume returns to the start of its branch
-			lists, names = append(lists, backups.Listing{}), append(names, b.Service)
+		}
+		if err == nil || errors.Is(err, backups.ErrNoneSince) { // such a volume returns to the start of its branch
+			lists = append(lists, backups.Listing{Backups: listed, Query: query})
+			branches = append(branches, branch)
+			compared = append(compared, names[n])
 		}
 	}
+
 	latest := backups.LatestCommon(lists)
 	if latest == nil {
-		return m, permanent(strings.Join(names, " and ") + " have the same writer, but no backups of the same instant: " +
-			singleVolumeAdvice)
+		latest = backups.LatestCommon(withFirstSecond(lists, branches))
+	}
+	if latest == nil {
+		return m, fmt.Errorf("%s have the same writer, but %w: %s",
+			storage.JoinVolumeNames(compared), errNoCommonBackup, singleVolumeAdvice)
 	}
 	m.Archive = locationIn(&wire.Store{Location: m.Archive}, latest[0])
 	return m, nil
+}
+
+// withFirstSecond returns listings whose queries also match a backup from the second in which their branch began, if
+// that is the newest one of any branch. A backup's name has only whole seconds, so it cannot show that it is from after
+// the switch. The record of that branch does, and the writer's other volumes were captured at the same instant.
+func withFirstSecond(lists []backups.Listing, branches []protection.Branch) []backups.Listing {
+	lists = slices.Clone(lists)
+	for n := range lists {
+		q := &lists[n].Query
+		second := q.Since.Truncate(time.Second)
+		endsInSecond := func(b protection.Branch) bool {
+			return b.Since.Unix() == second.Unix() && b.Time.Unix() == second.Unix()
+		}
+		if !q.Since.IsZero() && slices.ContainsFunc(branches, endsInSecond) {
+			q.Since = second.Add(-time.Nanosecond)
+		}
+	}
+	return lists
+}
+
+// plainNames returns the name by which users know each of the volumes.
+func (w *Worker) plainNames(ctx context.Context, volumes []storage.BackupStatus) ([]string, error) {
+	var names []string
+	if err := w.cfg.Do(ctx, func(c Catalog, _ time.Time) error {
+		for _, b := range volumes {
+			names = append(names, c.PlainNames(b.Service))
+		}
+		return nil
+	}); err != nil {
+		return nil, err // the function may still be writing to names
+	}
+	return names, nil
 }
