@@ -30,6 +30,14 @@ type evidence struct {
 	left     bool // its users have switched to another copy, which has fenced or shelved it
 	unused   bool // no task has ever had it
 	confined bool // its node can prove a running task, but not a generation
+
+	installed bool // its node has not shelved the directory
+}
+
+// endsOtherBranchThan reports whether a directory may have the last writes of a branch that another one is not known to
+// be on. A restore begins a branch, and a leader shelves the directory that it replaces.
+func (e evidence) endsOtherBranchThan(other evidence) bool {
+	return e.installed && e.lineage != "" && e.lineage != other.lineage
 }
 
 // evidenceFor combines a copy's record with the sighting of its reservation, or with the listing of its directory.
@@ -40,6 +48,7 @@ func (vol *Volume) evidenceFor(c *Copy) evidence {
 		m, known := vol.agents.ByID[c.Agent]
 		e.generation = max(e.generation, listed.Generation)
 		e.lineage = listed.Lineage
+		e.installed = listed.Installed
 		e.history = backups.LineageOrigin(listed.Lineage)
 		e.confined = known && m.Confined()
 		e.inUse = listed.InUse && known && (!e.confined || vol.hasUsersOn(c.Agent))
@@ -171,7 +180,8 @@ func (vol *Volume) isExplained(e evidence, relatives []*Copy) bool {
 	}
 	successor := relatives[0]
 	if vol.isDirectory { // an index that no node has fenced may have taken over since
-		return e.generation < vol.evidenceFor(successor).generation
+		s := vol.evidenceFor(successor)
+		return e.generation < s.generation && (successor.trust == confirmed || !e.endsOtherBranchThan(s))
 	}
 	return e.left && e.generation < successor.Generation()
 }
@@ -201,10 +211,14 @@ func (vol *Volume) isCurrent(c *Copy, e evidence) bool {
 	return holder == nil || vol.supersedes(e, holder)
 }
 
-// hasOtherBranch reports whether a restore has begun a branch that is neither a copy's nor the holder's. Two leaders may
-// have raised the generations of the branches, so those do not tell which has the last writes.
+// hasOtherBranch reports whether the holder or a rival is on another branch than a copy. Two leaders may have raised the
+// generations of the branches, so those do not tell which has the last writes.
 func (vol *Volume) hasOtherBranch(e evidence, holder *Copy) bool {
-	known := []string{"", e.lineage, vol.evidenceFor(holder).lineage}
+	h := vol.evidenceFor(holder)
+	if h.endsOtherBranchThan(e) {
+		return true
+	}
+	known := []string{"", e.lineage, h.lineage}
 	return slices.ContainsFunc(vol.disputedCopies(), func(rival *Copy) bool {
 		r := vol.evidenceFor(rival)
 		return r.index == e.index && !slices.Contains(known, r.lineage)
