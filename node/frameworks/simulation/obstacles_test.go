@@ -38,8 +38,26 @@ func (w *world) suggestedMove(service string, obstacle *placement.Obstacle) (r s
 	}
 	if at := slices.Index(nodeNames, words[3]); at >= 0 { // otherwise the user chooses any suitable node
 		r.Agent = w.nodes[at].id
+		return r, w.isSeparatedFrom(service, r.Service, words[3])
 	}
-	return r, true
+
+	// Only a snapshot can bring back a definition that excludes the node of its group volume.
+	a := w.scheduler().App(service)
+	selectsNodes := a != nil && len(a.Constraints)+len(a.Pools) > 0
+	return r, w.oracle.restored && selectsNodes && storage.IsGroupVolume(r.Service)
+}
+
+// isSeparatedFrom reports whether a service has a live volume on a host, and the volume with an ID on another one.
+func (w *world) isSeparatedFrom(service, volume, host string) bool {
+	ids := w.volumeIDsOf(service)
+	var isOnHost, isElsewhere bool
+	for _, v := range w.scheduler().Storage().Volumes(nil) {
+		if slices.Contains(ids, v.Service) && (v.State == storage.InUse || v.State == storage.Waiting) {
+			isOnHost = isOnHost || (v.Service != volume && v.Host == host)
+			isElsewhere = isElsewhere || (v.Service == volume && v.Host != host)
+		}
+	}
+	return isOnHost && isElsewhere
 }
 
 // followObstacles runs the moves that the services' obstacles suggest.
