@@ -211,8 +211,8 @@ func (vol *Volume) isCurrent(c *Copy, e evidence) bool {
 	return holder == nil || vol.supersedes(e, holder)
 }
 
-// hasOtherBranch reports whether the holder or a rival is on another branch than a copy. Two leaders may have raised the
-// generations of the branches, so those do not tell which has the last writes.
+// hasOtherBranch reports whether the holder or a rival is on another branch than a copy. Two leaders may have raised
+// the generations of the branches, so those do not tell which has the last writes.
 func (vol *Volume) hasOtherBranch(e evidence, holder *Copy) bool {
 	h := vol.evidenceFor(holder)
 	if h.endsOtherBranchThan(e) {

@@ -195,7 +195,7 @@ func (cat *Catalog) planMove(
 	return r, target, err
 }
 
-// create stores a new move, which replaces the finished ones of its index that neither have nor lead to a retained copy.
+// create stores a new move. It replaces the finished ones of its index that neither have nor link a retained copy.
 func (mv *mover) create(now time.Time, vol *Volume, index int, r MoveRequest, target placement.Node) *Move {
 	for _, old := range vol.moves {
 		if old.Index == index && old.Secondary == nil && !vol.linksRetainedCopy(old) {
