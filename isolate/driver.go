@@ -56,7 +56,7 @@ type Spec struct {
 	TopLevelSandbox string
 	Sysctls         map[string]string // kernel parameters to set in the container's own namespaces
 	Pause           bool              // the container runs no command, and only hosts nested containers
-	// also shares Parent's files, processes and limits; used for shells and command checks
+	// also shares Parent's files, processes and limits; used for shells, hooks and command checks
 	Debug bool
 	// Transient marks a debug container whose ID is used only once, and whose exit status need not survive a reboot.
 	// Running it does not write to the disk, so steps must create nothing for it.

@@ -134,7 +134,7 @@ func (c *matrixCluster) plantPasswords() *strings.Replacer {
 		"$Password", plantedPassword,
 		"$Env", fmt.Sprintf(`{"PASSWORD":%q}`, plantedPassword),
 		"$Files", fmt.Sprintf(`[{"uri":"http://user:%s@%s/app.tgz?signature=%[1]s"}]`, plantedPassword, c.cfg.API),
-		"$Labels", fmt.Sprintf(`{"muster.compose.pre_stop":%q,"db.password":%[1]q}`, plantedPassword),
+		"$Labels", fmt.Sprintf(`{"muster.compose.image":%q,"db.password":%[1]q}`, plantedPassword),
 		"$Exec", fmt.Sprintf(`{"command":{"shell":"true %s"}}`, plantedPassword),
 		"$Check", fmt.Sprintf(`{"protocol":"COMMAND","command":{"value":"true %s"},"delaySeconds":600}`, plantedPassword),
 		"$Docker", fmt.Sprintf(`{"image":"%s/app:1","parameters":[{"key":"env","value":"KEY=%s"}]}`,

@@ -143,6 +143,7 @@ func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 		task.UID, task.GID, task.Groups = who.Uid, who.Gid, supplementaryGroups(who, &task.Rights)
 	}
 	d.setOutputFiles(task, spec)
+	task.PipeOutput = spec.BuiltIn
 	setAttachOptions(task, spec)
 	return task, nil
 }

@@ -29,7 +29,8 @@ func (c commandRunner) RecoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case rebooted:
 		c.recoverAfterReboot(t)
-	case t.HasReached(mesos.TaskState_TASK_RUNNING) || t.HasReached(mesos.TaskState_TASK_KILLING):
+	case t.HasReached(mesos.TaskState_TASK_RUNNING) || t.HasReached(mesos.TaskState_TASK_KILLING) ||
+		t.BeganPostStart():
 		c.claimResources(t)
 		c.reattach(t)
 	default:

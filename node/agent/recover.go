@@ -146,6 +146,9 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 		owned[id] = true
 	}
 	for _, id := range slices.Backward(ids) { // in reverse, so that nested containers precede their parents
+		if parent, isHook := workload.HookParent(id); isHook && owned[parent] {
+			continue
+		}
 		if !owned[id] {
 			a.log.Info("destroying orphaned container", "container_id", id)
 			a.destroy(supervise.Container{ID: id}, false, nil)

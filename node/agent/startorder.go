@@ -30,7 +30,8 @@ func (a *Agent) observeStartup() {
 	var tasks []ordering.Progress
 	for _, t := range a.work.Tasks {
 		if t.Phase != workload.Terminated {
-			settled := t.Phase == workload.Running && (t.Checks.Passing(t.Info()) || t.Checks.Unhealthy())
+			settled := t.Phase == workload.Running && t.Hooks == nil &&
+				(t.Checks.Passing(t.Info()) || t.Checks.Unhealthy())
 			tasks = append(tasks, ordering.Progress{Task: orderedTask(t), Settled: settled})
 		}
 	}

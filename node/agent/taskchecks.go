@@ -55,7 +55,7 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 func (a *Agent) resumeChecks(t *workload.Task) {
 	if c, custom := t.Executor.Runner.(*customExecutor); custom {
 		c.updateChecks(t, true)
-	} else if t.Phase == workload.Running && t.Kill == nil {
+	} else if t.Phase == workload.Running && t.Kill == nil && t.Hooks == nil && t.Restart.Stopping == nil {
 		a.beginChecks(t, true)
 	}
 }

@@ -26,6 +26,7 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	t.Restart.Stop()
 	delete(a.offline.pending, t)
 	t.Checks.Stop()
+	a.discardHooks(t)
 	if t.CompletionTimer != nil {
 		t.CompletionTimer.Stop()
 	}

@@ -44,7 +44,8 @@ func (a *Agent) killTask(m *protocol.KillTask) {
 // Invariants:
 //   - t.Kill is never cleared. A launch that is in progress finds it in startOrWait or after startDone.
 //   - In the journal, the kill precedes TASK_KILLING and the terminal status.
-//   - A repeated kill never postpones the end. It can shorten the grace period, or end the shutdown delay or draining.
+//   - A repeated kill never postpones the end. It can shorten the grace period, or end the shutdown delay, draining
+//     or the pre_stop hooks.
 func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	// A timer can call kill after the task has terminated, or after a new task has reused its ID.
 	if t.Phase == workload.Terminated || a.work.Tasks[t.Key] != t {
@@ -67,6 +68,8 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	if t.CompletionTimer != nil {
 		t.CompletionTimer.Stop()
 	}
+
+	a.cancelPostStart(t)
 
 	a.persistKill(t, a.journal.AppendOrReport)
 }
@@ -145,6 +148,15 @@ func (a *Agent) advanceKill(t *workload.Task) {
 		return
 	}
 
+	// Run the pre_stop hooks. The grace period begins when they have ended.
+	if k.Stage < workload.KillPreStop {
+		k.Stage = workload.KillPreStop
+		a.beginPreStop(t)
+	}
+	if t.Hooks != nil {
+		return
+	}
+
 	// Send SIGTERM, and SIGKILL after the grace period. A task without a grace period gets only SIGKILL.
 	if k.Stage != workload.KillGracePeriod {
 		k.Stage = workload.KillGracePeriod
@@ -153,6 +165,22 @@ func (a *Agent) advanceKill(t *workload.Task) {
 		}
 	}
 	k.Timer = a.loop.After(max(time.Until(k.At.Add(k.Grace)), 0), func() { a.killNow(t) })
+}
+
+// beginPreStop starts the pre_stop hooks of a task that is being killed, unless others depend on its end: a task that
+// needs its resources, or its replacement after the time limit for running offline.
+func (a *Agent) beginPreStop(t *workload.Task) {
+	k := t.Kill
+	if k.Preempted != "" || k.Offline != "" || k.SkipPreStop {
+		a.cancelHooks(t) // those of a restart
+		return
+	}
+	a.runPreStop(t, k.Grace, func(ended time.Time) {
+		if ended.After(k.At) {
+			k.At = ended
+		}
+		a.advanceKill(t)
+	})
 }
 
 // needsKillingUpdate reports whether the framework is due a TASK_KILLING. A recovered task may have sent it already.
@@ -190,7 +218,14 @@ func (a *Agent) repeatKill(t *workload.Task, k workload.Kill) {
 	if t.Kill.DrainTimeout() > 0 && moreUrgent {
 		a.stopAwaitingRequests(t)
 	}
+	if k.Preempted != "" {
+		t.Kill.SkipPreStop = true
+	}
+	endsHooks := k.Preempted != "" || k.Grace < t.Kill.Grace
 	a.shortenGrace(t, k)
+	if endsHooks && t.Kill.Stage == workload.KillPreStop && t.Hooks != nil {
+		a.interruptHooks(t, "a more urgent kill has interrupted it")
+	}
 }
 
 // shortenGrace applies a repeated kill request if it has a shorter grace period. A custom executor receives every kill

@@ -44,7 +44,12 @@ func (a *Agent) canRunAgain(t *workload.Task) bool {
 // withheld: the task terminates with it when a leader responds, and is restarted if none does.
 func (a *Agent) finishOrRestart(t *workload.Task, v verdict.Verdict) {
 	r := &t.Restart
-	if r.Stopping != nil {
+	switch {
+	case r.Stopping != nil && r.Stopping.HookFailed:
+		v = verdict.Verdict{
+			State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: r.Stopping.Reason,
+		}
+	case r.Stopping != nil:
 		v = verdict.Verdict{
 			State: mesos.TaskState_TASK_KILLED, Source: mesos.TaskStatus_SOURCE_EXECUTOR,
 			Message: v.Message + "; it was killed because " + r.Stopping.Reason,
@@ -52,6 +57,9 @@ func (a *Agent) finishOrRestart(t *workload.Task, v verdict.Verdict) {
 		if r.Stopping.Unhealthy {
 			v.Healthy = new(false)
 		}
+	case v.State == mesos.TaskState_TASK_FINISHED && t.Hooks != nil && !t.HasReached(mesos.TaskState_TASK_RUNNING):
+		v.State = mesos.TaskState_TASK_FAILED
+		v.Message += " before its post_start hooks had finished"
 	}
 	if !a.restartable(t) || v.State == mesos.TaskState_TASK_FINISHED && t.Offline.Restart != tasklabel.RestartAlways {
 		a.finishTask(t, v)
@@ -74,6 +82,7 @@ func (a *Agent) scheduleRestart(t *workload.Task, v verdict.Verdict) {
 	r.Delay = min(max(2*r.Delay, minRestartDelay), maxRestartDelay)
 	t.SetPhase(workload.WaitingForRestart)
 	t.Checks.Stop()
+	a.discardHooks(t)
 	a.containers.KillNested(t.ContainerPath())
 	a.published.PutTask(t.Key, a.work.View(t))
 	wait := leaderWait
@@ -118,7 +127,6 @@ func (a *Agent) recordRestart(t *workload.Task) {
 	r := &t.Restart
 	r.History = tasklabel.OfflineRestarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
 	r.Exit, r.Pending = nil, false
-	r.NotifyWaiters(true, nil)
 	a.journal.TryAppend(func(err error) { // a crash loop must not use up the journal's reserved space
 		if err != nil {
 			a.log.Warn("failed to checkpoint task restart", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
@@ -159,9 +167,17 @@ func (a *Agent) restartIfUnhealthy(t *workload.Task) bool {
 func (a *Agent) stopForRestart(t *workload.Task, cause workload.RestartCause) {
 	t.Checks.Stop()
 	t.Checks.PendingReason = nil
-	r := &t.Restart
-	r.Stopping = &cause
+	a.cancelPostStart(t)
+	t.Restart.Stopping = &cause
 	a.published.PutTask(t.Key, a.work.View(t)) // the site's other nodes stop sending new connections
+	if cause.HookFailed || !a.runPreStop(t, a.gracePeriod(t, nil), func(time.Time) { a.signalForRestart(t) }) {
+		a.signalForRestart(t)
+	}
+}
+
+// signalForRestart sends SIGTERM, and SIGKILL after the grace period.
+func (a *Agent) signalForRestart(t *workload.Task) {
+	r := &t.Restart
 	a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGTERM)
 	r.Timer = a.loop.After(a.gracePeriod(t, nil), func() {
 		if r.Stopping != nil && t.Phase == workload.Running {

@@ -123,8 +123,8 @@ func (a *Agent) handleStartError(t *workload.Task, err error) {
 	a.finishTask(t, v)
 }
 
-// attached is called once a task's container is known to have started. It reports TASK_RUNNING and starts the task's
-// checks. If the task is being killed, it continues the kill instead.
+// attached is called once a task's container is known to have started. It continues with commandStarted, after any
+// post_start hooks. If the task is being killed, it continues the kill instead.
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	t.SetPhase(workload.Running)
 	t.Container = s
@@ -145,6 +145,17 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 		return
 	}
 
+	recovered := t.HasReached(mesos.TaskState_TASK_RUNNING) && !restarted
+	a.runPostStart(t, recovered, func() { a.commandStarted(t, restarted) })
+	a.killInReplacedNetworks(t)
+}
+
+// commandStarted reports TASK_RUNNING and starts the task's checks. restarted is true after an offline restart.
+func (a *Agent) commandStarted(t *workload.Task, restarted bool) {
+	if restarted {
+		t.Restart.NotifyWaiters(true, nil)
+	}
+
 	// A task that resumes after a restart of the daemon or of its container has already reported TASK_RUNNING.
 	resumed := t.HasReached(mesos.TaskState_TASK_RUNNING)
 	a.watchPorts(t, resumed) // must precede the first TASK_RUNNING
@@ -156,7 +167,6 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	a.startCompletionTimer(t)
 	a.beginChecks(t, resumed && !restarted)
 	a.reportRestarts(t)
-	a.killInReplacedNetworks(t)
 }
 
 // protectBeforeStart adds Config.ProtectTask to spec.BeforeStart, at which point the container has its address.

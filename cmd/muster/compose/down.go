@@ -94,9 +94,6 @@ func takeDown(c *cobra.Command, nodes *client.Client, d *deployed, timeout stopT
 		if err := stop(c, nodes, d.active(), timeout, suspended); err != nil {
 			return err
 		}
-		for _, a := range d.services {
-			a.Running = 0 // their pre_stop hooks have run
-		}
 	}
 	return remove(c, nodes, d, true)
 }
@@ -179,7 +176,6 @@ func stoppedForRestart(a *marathon.App) *definition.App {
 // those that have volumes.
 func remove(c *cobra.Command, nodes *client.Client, d *deployed, keepVolumes bool) error {
 	for _, group := range d.stopOrder() {
-		runPreStop(c, nodes, group.services...)
 		if err := removeTogether(c, nodes, group, keepVolumes); err != nil {
 			return err
 		}

@@ -61,7 +61,7 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 			if err := r.advance(ctx, s, state); err != nil {
 				return false, err
 			}
-			detached := r.detach && (s.phase >= started || !s.HasHooks(translate.PostStart))
+			detached := r.detach
 			if r.oneOff == "" && isUnprovenUpdate(r.current.service(s.ID), state.service(s.ID)) {
 				detached = false
 			}
@@ -129,14 +129,11 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed) error {
 			r.report(s, "restarting to apply the placement constraints")
 			return err
 		}
-		if s.needsAllUntil.IsZero() && (r.reruns(s.Unit) || r.detach && s.changed && s.HasHooks(translate.PostStart)) {
-			s.needsAllUntil = time.Now().Add(startGrace) // up waits for no deployment in these cases
+		if s.needsAllUntil.IsZero() && r.reruns(s.Unit) {
+			s.needsAllUntil = time.Now().Add(startGrace) // up waits for no deployment in this case
 		}
 		if r.reruns(s.Unit) && sharesExit(r.current.service(s.ID), a) {
 			return startMissing(ctx, r.nodes, a)
-		}
-		if err := s.runPostStart(r.cmd, r.nodes, r.current.service(s.ID), a); err != nil {
-			return err
 		}
 		if r.postponesHealthFailure(s) {
 			clear(s.unhealthySince)

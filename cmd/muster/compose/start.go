@@ -86,21 +86,11 @@ func (s *selection) restartSelected(names []string, timeout stopTimeout) error {
 	if timeout != "" || len(s.deployed().named(names).jobs) > 0 {
 		return errors.New("a selector applies only to services, and cannot be combined with --timeout")
 	}
-	r := serviceclient.InstanceRestart{
-		Stopping: func(a *marathon.App, task string) {
-			if err := runHooks(s.cmd, s.nodes, a, translate.PreStop, task); err != nil {
-				warnf(s.cmd, "%v", err)
-			}
-		},
-		Started: func(a *marathon.App, task string) error {
-			return runHooks(s.cmd, s.nodes, a, translate.PostStart, task)
-		},
-	}
 	var ordered []*marathon.App
 	for _, group := range slices.Backward((&deployed{services: s.deployed().services}).stopOrder()) {
 		ordered = append(ordered, group.services...)
 	}
-	return r.Run(s.cmd, s.nodes, cmp.Or(strings.Join(names, ", "), "the project"), ordered...)
+	return serviceclient.RestartInstances(s.cmd, s.nodes, cmp.Or(strings.Join(names, ", "), "the project"), ordered...)
 }
 
 // start starts the selected services, and then the named jobs. If replace is set, it also replaces running containers.
@@ -136,9 +126,6 @@ func (s *selection) start(jobs []string, replace bool) error {
 
 func (s *selection) startService(a *marathon.App, replace bool) error {
 	ctx := s.cmd.Context()
-	if replace {
-		runPreStop(s.cmd, s.nodes, a)
-	}
 	switch suspension, stopped := suspensionOf(a); {
 	case a.Labels[replacedLabel] != "":
 		return fmt.Errorf("%s has the definition of an unfinished `muster compose run`: use `muster compose up`", a.ID)
@@ -204,9 +191,6 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 			fresh := a.AssessTasks()
 			a.Assessment.Started, a.Assessment.UpToDate = fresh.Started, min(fresh.UpToDate, a.Assessment.UpToDate)
 		}
-		if err := progress.runPostStart(s.cmd, s.nodes, before, a); err != nil {
-			return false, err
-		}
 		progress.observeService(time.Now(), a)
 		if progress.phase == failed && s.file == nil && a.Running >= a.Instances { // its dependents may not need it healthy
 			warnf(s.cmd, "%s: %s", name, progress.reason)
@@ -218,8 +202,7 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 		}
 		done, missing := progress.satisfies(condition), a.Instances-len(a.Exited)-a.Assessment.Started
 		if missing > 0 && done && a.IsGlobal() {
-			warnf(s.cmd, "%s: %d of %d containers have not started yet, and will run no post_start hooks",
-				name, missing, a.Instances)
+			warnf(s.cmd, "%s: %d of %d containers have not started yet", name, missing, a.Instances)
 		} else if missing > 0 && !done && !reported && time.Now().After(progress.needsAllUntil) {
 			reported = true
 			output.Notef(s.cmd, "%s: waiting for %d of %d containers: see `muster compose ps` and `muster status`",

@@ -42,10 +42,9 @@ type step struct {
 	redefined  bool // the service needs a new definition
 	changed    bool // the unit is redefined, runs, or restarts for a new secret or config
 	submitted  bool
-	relocated  bool     // the service has been restarted for new placement constraints
-	deployment string   // ID
-	reported   string   // the last status that was printed
-	hooked     []string // the tasks in which the post_start hooks have run
+	relocated  bool   // the service has been restarted for new placement constraints
+	deployment string // ID
+	reported   string // the last status that was printed
 
 	phase              phase
 	awaitsPromotion    bool

@@ -121,7 +121,6 @@ func stop(
 			}
 		}
 		for _, a := range group.services {
-			runPreStop(c, nodes, a)
 			next := define(a)
 			if delete(next.Labels, composelabel.StopTimeout); timeout != "" {
 				next.Labels[composelabel.StopTimeout] = string(timeout)

@@ -30,7 +30,7 @@ func restartCommand() *cobra.Command {
 			} else if pull || !cli.Waits(c) {
 				return errors.New("--pull and --wait=false cannot be combined with a selector")
 			}
-			return serviceclient.InstanceRestart{}.Run(c, nodes, a.ID, a)
+			return serviceclient.RestartInstances(c, nodes, a.ID, a)
 		}
 		query := url.Values{}
 		if pull {

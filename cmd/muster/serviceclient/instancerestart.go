@@ -16,12 +16,6 @@ import (
 	"muster/offers/mesos"
 )
 
-// InstanceRestart restarts the instances that a command's selectors match. The functions are optional.
-type InstanceRestart struct {
-	Stopping func(a *marathon.App, task string)
-	Started  func(a *marathon.App, task string) error
-}
-
 // restarted is an instance to restart. Task is empty if the instance is waiting to start again after a failure.
 type restarted struct {
 	Service string `json:"service"`
@@ -31,8 +25,9 @@ type restarted struct {
 	agent string
 }
 
-// Run restarts one instance after another, and stops at the first that fails. subject names the services in errors.
-func (r InstanceRestart) Run(c *cobra.Command, nodes *client.Client, subject string, list ...*marathon.App) error {
+// RestartInstances restarts the instances that a command's selectors match, one after another, and stops at the first
+// that fails. subject names the services in errors.
+func RestartInstances(c *cobra.Command, nodes *client.Client, subject string, list ...*marathon.App) error {
 	on, err := resolve.Select(c, nodes)
 	if err != nil {
 		return err
@@ -60,7 +55,7 @@ func (r InstanceRestart) Run(c *cobra.Command, nodes *client.Client, subject str
 	}
 	for _, t := range targets {
 		output.Notef(c, "restarting %s on %s", t.Service, t.Node)
-		if err := r.restart(c, nodes, t); err != nil {
+		if err := restartInstance(c, nodes, t); err != nil {
 			return fmt.Errorf("failed to restart %s on %s: %w", t.Service, t.Node, cli.FormatAPIError(err))
 		}
 	}
@@ -69,8 +64,8 @@ func (r InstanceRestart) Run(c *cobra.Command, nodes *client.Client, subject str
 	})
 }
 
-// restart kills an instance, and waits until its replacement is ready.
-func (r InstanceRestart) restart(c *cobra.Command, nodes *client.Client, target restarted) error {
+// restartInstance kills an instance, and waits until its replacement is ready.
+func restartInstance(c *cobra.Command, nodes *client.Client, target restarted) error {
 	ctx := c.Context()
 	before, err := GetApp(c, nodes, target.Service)
 	if err != nil {
@@ -86,8 +81,6 @@ func (r InstanceRestart) restart(c *cobra.Command, nodes *client.Client, target 
 	if target.Task != "" {
 		if !existed(target.Task) {
 			return nil // it has been replaced since it was selected
-		} else if r.Stopping != nil {
-			r.Stopping(before, target.Task)
 		}
 		kill := map[string][]string{"ids": {target.Task}}
 		if err := nodes.SendJSON(ctx, http.MethodPost, "/v2/tasks/delete", kill, nil); err != nil {
@@ -111,12 +104,6 @@ func (r InstanceRestart) restart(c *cobra.Command, nodes *client.Client, target 
 		})
 		if at < 0 {
 			return false, nil
-		}
-		if started := r.Started; started != nil {
-			r.Started = nil
-			if err := started(a, (*a.Tasks)[at].ID); err != nil {
-				return false, err
-			}
 		}
 		return (*a.Tasks)[at].Ready(a.App), nil
 	})

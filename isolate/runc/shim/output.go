@@ -23,6 +23,9 @@ func output(path string, task *state.Task) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if task.Debug {
+		return f, nil // the file may be its parent's, which has another user
+	}
 	if err := f.Chown(task.UID, task.GID); err != nil {
 		f.Close()
 		return nil, err

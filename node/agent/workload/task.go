@@ -60,6 +60,9 @@ type Task struct {
 	Restart         Restart
 	StepsDone       int // init steps that have succeeded since the task last started; not checkpointed
 
+	Hooks          *HookRun            // nil unless hooks are running
+	HookContainers map[isolate.ID]bool // whether each is measured; includes hooks that have exited
+
 	// Rejected is true if the task was rejected and never started. Such a task is not checkpointed, so a restarted
 	// agent correctly reports it as unknown.
 	Rejected bool
@@ -213,8 +216,9 @@ type Restart struct {
 
 // RestartCause is the reason for which the agent stops a running container in order to restart it.
 type RestartCause struct {
-	Reason    string // completes "it was killed because"
-	Unhealthy bool
+	Reason     string // completes "it was killed because", or describes the hook's failure
+	Unhealthy  bool
+	HookFailed bool // a post_start hook has failed, so the task fails whether or not it may be restarted
 }
 
 // NotifyWaiters reports the outcome of an attempt. restarted is false without an error if the task has terminated.
@@ -242,6 +246,7 @@ type Kill struct {
 	Offline         string            // how long the agent has had no leader, if that caused the kill
 	FailedGroupTask string            // ID of the task in its group whose failure caused the kill, or ""; not checkpointed
 	NetworkReplaced bool              // the container whose network it has joined was replaced; not checkpointed
+	SkipPreStop     bool              // a repeated kill is a preemption; not checkpointed
 	Operator        *string           // operator who requested the kill; nil if there was none
 	Policy          *mesos.KillPolicy // kill policy sent to the executor; if nil, the task's own policy applies
 
@@ -256,12 +261,13 @@ const (
 	KillRequested     KillStage = iota // the kill is not checkpointed yet, or the container is not running yet
 	KillShutdownDelay                  // any TASK_KILLING has been reported; the task runs until Kill.At
 	KillDraining                       // waiting for requests in progress; skipped without a drain timeout
+	KillPreStop                        // any pre_stop hooks are running; their end becomes Kill.At
 	KillGracePeriod                    // any SIGTERM has been sent; SIGKILL is due at Kill.At plus Kill.Grace
 )
 
 // DrainTimeout returns how long SIGTERM may be postponed beyond At while the task has requests in progress.
 func (k *Kill) DrainTimeout() time.Duration {
-	if k.Grace == 0 || k.Preempted != "" || k.Stage == KillGracePeriod {
+	if k.Grace == 0 || k.Preempted != "" || k.Stage >= KillPreStop {
 		return 0
 	}
 	return time.Duration(max(k.Policy.GetDrainTimeout().GetNanoseconds(), 0))

@@ -128,7 +128,8 @@ func (w *Workload) View(t *Task) *state.Task {
 		Running: t.Phase == Running, Revocable: t.revocable(), Executor: t.Executor.Info(), Order: t.order,
 		FinalMemory: t.FinalMemory, Evicted: t.Evicted(), Batch: t.isBatch(),
 		CgroupID: t.CgroupID(), Proof: t.Launch.GetProof(),
-		Ready: t.Phase == Running && t.Kill == nil && t.Restart.Stopping == nil && t.Checks.Passing(t.Info()),
+		Ready: t.Phase == Running && t.Kill == nil && t.Restart.Stopping == nil && t.Hooks == nil &&
+			t.Checks.Passing(t.Info()),
 	}
 	if ns := t.Launch.GetTimeNanoseconds(); ns != 0 {
 		v.Launched = time.Unix(0, ns)

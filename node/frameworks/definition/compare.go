@@ -15,11 +15,16 @@ import (
 // SameRunSpec reports whether running instances can stay up when their definition changes from a to b. They can if a
 // and b differ only in fields that do not affect the tasks. Marathon restarts instances in more cases.
 func (a *App) SameRunSpec(b *App) bool {
+	// Hooks are not among the taskFields, because they would change the ContainerDigest that stored layers have.
+	x, y := composelabel.Parse(a.Labels), composelabel.Parse(b.Labels)
+	if x.PostStart != y.PostStart || x.PreStop != y.PreStop {
+		return false
+	}
 	return bytes.Equal(encoded(a.taskFields()), encoded(b.taskFields()))
 }
 
 // ContainerDigest identifies the fields whose change makes Docker Compose recreate a container. Unlike SameRunSpec, it
-// ignores new versions of secrets and configs.
+// ignores hooks, and new versions of secrets and configs.
 func (a *App) ContainerDigest() string {
 	t := a.taskFields()
 	t.Secrets, t.Configs = maps.Clone(t.Secrets), maps.Clone(t.Configs)

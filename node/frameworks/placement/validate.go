@@ -21,22 +21,35 @@ import (
 
 // Validate checks that the cluster's settings allow a definition, and that it can be launched. The error is a
 // definition.Errors.
-func (p Policy) Validate(a *definition.App) error { return p.ValidateInstance(a, sampleInstance(a)) }
+func (p Policy) Validate(a *definition.App) error {
+	if err := p.validateHooks(a); err != nil {
+		return err
+	}
+	return p.ValidateInstance(a, sampleInstance(a))
+}
 
 // ValidateInstance is like Validate, for a scheduler whose task IDs and variables differ from those of services.
 func (p Policy) ValidateInstance(a *definition.App, i *Instance) error {
 	if err := p.CheckRole(a.Role); err != nil {
 		return invalid("/role", "%v", err)
 	}
-	for _, user := range Users(a) {
-		switch name, named := acl.UserName(user); {
-		case p.NoRoot && name == "root":
-			return invalid("/user", "tasks may not run as root, because no_root_submissions is set: name another user")
-		case p.NamedUsers && !named:
-			return invalid("/user", "%q must be a user name, not a number, because ACLs restrict run_tasks", user)
+	for _, user := range commandUsers(a) {
+		if err := p.checkUser("/user", user); err != nil {
+			return err
 		}
 	}
 	return validateLaunch(a, i, p.CheckTask)
+}
+
+// checkUser checks that the cluster's settings allow a user to run commands. path is the field that names the user.
+func (p Policy) checkUser(path, user string) error {
+	switch name, named := acl.UserName(user); {
+	case p.NoRoot && name == "root":
+		return invalid(path, "tasks may not run as root, because no_root_submissions is set: name another user")
+	case p.NamedUsers && !named:
+		return invalid(path, "%q must be a user name, not a number, because ACLs restrict run_tasks", user)
+	}
+	return nil
 }
 
 // CheckRole checks that a framework may subscribe to a role.
@@ -50,8 +63,11 @@ func (p Policy) CheckRole(role string) error {
 	return nil
 }
 
-// Users returns the users that a definition's tasks run as.
-func Users(a *definition.App) (users []string) {
+// Users returns the users that a service's tasks and hooks run as.
+func Users(a *definition.App) []string { return append(commandUsers(a), hookUsers(a)...) }
+
+// commandUsers returns the users of a definition's commands and init steps.
+func commandUsers(a *definition.App) (users []string) {
 	if a.Pod == nil {
 		users = []string{cmp.Or(a.User, "root")}
 		for _, step := range a.InitSteps {

@@ -3,6 +3,7 @@ package services
 import (
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/generation"
@@ -139,6 +140,11 @@ func (u updater) handleDormantStatus(i *Instance, status *mesos.TaskStatus) {
 	}
 }
 
+// reportsProgress reports whether the tasks of a definition, which may be nil, describe their start in their updates.
+func reportsProgress(a *definition.App) bool {
+	return a != nil && (len(a.InitSteps) > 0 || optionsOf(a).PostStart != "")
+}
+
 // applyStatus copies a non-terminal status into an instance.
 func (u updater) applyStatus(i *Instance, status *mesos.TaskStatus) {
 	if status.GetState() != mesos.TaskState_TASK_UNREACHABLE {
@@ -148,7 +154,7 @@ func (u updater) applyStatus(i *Instance, status *mesos.TaskStatus) {
 	}
 	if status.GetState() != mesos.TaskState_TASK_STARTING {
 		i.Progress = ""
-	} else if a := u.definitionOf(i); a != nil && len(a.InitSteps) > 0 && status.GetSource() == mesos.TaskStatus_SOURCE_EXECUTOR {
+	} else if a := u.definitionOf(i); reportsProgress(a) && status.GetSource() == mesos.TaskStatus_SOURCE_EXECUTOR {
 		i.Progress = status.GetMessage()
 	}
 	i.State = status.GetState().String()

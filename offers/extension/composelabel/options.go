@@ -71,6 +71,9 @@ type Options struct {
 	GracePeriod        *time.Duration // overrides the one that its tasks were started with; may be nil
 
 	HealthRetries uint32 // failed checks before it is unhealthy
+
+	PostStart Hooks // run after each start of its container, except for `compose run`
+	PreStop   Hooks // run before the stop signal
 }
 
 // Parse decodes the labels of a definition. It ignores invalid numbers, because labels accept any text.
@@ -89,6 +92,10 @@ func Parse(labels map[string]string) Options {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)
 	}
 	o.HealthRetries, _ = parseNumber(labels[Retries])
+	o.PreStop = Hooks(labels[PreStop])
+	if labels[OneOff] == "" && !substituted {
+		o.PostStart = Hooks(labels[PostStart])
+	}
 	return o
 }
 

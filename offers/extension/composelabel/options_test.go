@@ -59,3 +59,12 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestOneOffContainersHaveNoPostStartHooks(t *testing.T) {
+	for label, want := range map[string]Hooks{Project: "a", OneOff: "", ReplacedBy: ""} {
+		got := Parse(map[string]string{PostStart: "a", PreStop: "b", label: "x"})
+		if got.PostStart != want || got.PreStop != "b" {
+			t.Errorf("%s: got %+v", label, got)
+		}
+	}
+}

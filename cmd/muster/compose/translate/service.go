@@ -187,8 +187,8 @@ func (s *service) translate() {
 	s.labelDependencies(s.Needs)
 	s.takePorts(container)
 	s.takeHealthCheck()
-	s.takeHooks(PostStart, s.config.PostStart)
-	s.takeHooks(PreStop, s.config.PreStop)
+	s.takeHooks(postStart, s.config.PostStart)
+	s.takeHooks(preStop, s.config.PreStop)
 	s.takeUpdateConfig()
 	s.finishService()
 }

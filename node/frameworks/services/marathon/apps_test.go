@@ -240,8 +240,15 @@ func TestEveryChangeIsAuthorized(t *testing.T) {
 	id := field(t, expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"x"}`, 201, ""}), "deploymentId")
 	api.info.ACLs = fakeACLs{onlyUser: "alice"}
 	asRoot := strings.Replace(idlePod("/p"), `"containers":[{`, `"user":"alice","containers":[{"user":"root",`, 1)
+	hookAs := func(user string) string {
+		return `{"id":"h","user":"alice","container":{"type":"DOCKER","docker":{"image":"x"}},
+			"labels":{"muster.compose.pre_stop":"[{\"command\":[\"id\"],\"user\":\"` + user + `\"}]"}}`
+	}
 	expect(t, api, []exchange{
 		{"POST /v2/apps", `{"id":"b","cmd":"x","user":"alice"}`, 201, ""},
+		{"POST /v2/apps", hookAs("root"), 403, "denied: create service /h"},
+		{"POST /v2/apps", hookAs("alice"), 201, ""},
+		{"PUT /v2/apps/h", hookAs("root"), 403, "denied: update or restart service /h"},
 		{"POST /v2/pods", asRoot, 403, "denied: create service /p"},
 		{"PUT /v2/apps/g/a", `{"instances":3}`, 403, "denied: scale service /g/a"},
 		{"PUT /v2/apps/g/a", `{"user":"alice"}`, 403, "denied: update or restart service /g/a"},

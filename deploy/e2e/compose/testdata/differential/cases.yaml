@@ -62,7 +62,7 @@ cases:
     steps: [up, up serviceA, compose run --rm serviceC true]
   external/compose.yaml: {steps: [up test, observe]}
   hooks/poststart/compose-error.yaml: {fails: true}
-  hooks/prestop/compose-error.yaml: {steps: [up, observe, quiet down], warning: services.sample.pre_stop}
+  hooks/prestop/compose-error.yaml: {steps: [up, observe, quiet down]}
   hooks/prestop/compose-success.yaml: {steps: [up, quiet down, up, observe]}
   ipam/compose.yaml:
     warning: interface has another address
