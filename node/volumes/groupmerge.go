@@ -39,6 +39,7 @@ func (s *Server) mergeGroup(ctx context.Context, c *call, v volume.Volume, stage
 		r.Conflicts, err = edits.Conflicts(ctx)
 	}
 	r.Conflicts = r.Conflicts[:min(len(r.Conflicts), maxReportedConflicts)]
+	r.MergeDeletes = true
 	return r, err
 }
 

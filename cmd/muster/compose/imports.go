@@ -130,6 +130,7 @@ func (u *update) prepareBindImport(v *storage.Volume) (volumeImport, error) {
 	index, err := tree.Index()
 	if err == nil || errors.Is(err, localdata.ErrTooManyFiles) { // each later `up` warns of that
 		v.Import.Index, err = index.Encode()
+		v.Import.Checkout = string(tree.Checkout())
 	}
 	origin := fmt.Sprintf("this machine (%s)", humanize.IBytes(uint64(tree.Size)))
 	return volumeImport{v, origin, tree.Size, tree.WriteAll}, err

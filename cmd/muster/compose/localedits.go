@@ -21,11 +21,12 @@ import (
 
 // localEdits holds the changes to the source of a bind mount since it was last copied.
 type localEdits struct {
-	volume  *storage.Volume
-	tree    *localdata.Tree
-	index   localdata.Index
-	changes []merge.Change
-	deleted []string
+	volume    *storage.Volume
+	tree      *localdata.Tree
+	index     localdata.Index
+	changes   []merge.Change
+	deletions []merge.Change // of missing files, until checkDeletions has added them to changes
+	missing   []string       // entries that the volume keeps although they no longer exist locally
 }
 
 func (e *localEdits) String() string {
@@ -48,7 +49,7 @@ func (e *localEdits) joinNames(names []string) string {
 	return output.JoinTruncated(local, ", ")
 }
 
-// planEdits returns the edits that can be copied, and warns of the others. It changes nothing.
+// planEdits returns the edits to copy, and fails if any cannot be copied. It changes nothing.
 func (u *update) planEdits() (all []*localEdits, _ error) {
 	for _, v := range u.importedVolumes() {
 		if v.AwaitsImport() || v.Source().Kind != storage.Bind {
@@ -59,17 +60,24 @@ func (u *update) planEdits() (all []*localEdits, _ error) {
 			return nil, fmt.Errorf("config %s has an invalid index of the %s: %w", u.inventory.record.name, v.Source(), err)
 		}
 		e, err := u.findEdits(v, before)
+		hasEdits := err == nil || errors.Is(err, errTypeChanged)
+		if err == nil {
+			err = u.checkDeletions(e)
+		}
 		if err == nil && len(e.changes) > 0 {
 			err = u.checkEdits(e)
 		}
 		switch neverCopied := func(name string) bool { return len(before) > 0 && before[name] == "" }; {
 		case err == nil:
-			if all = append(all, e); e.deleted != nil {
+			all = append(all, e)
+			if len(e.missing) > 0 {
 				warnf(u.cmd, "the cluster keeps the files that are missing here, until you delete them in a container: %s",
-					e.joinNames(e.deleted))
+					e.joinNames(e.missing))
 			}
 		case slices.ContainsFunc(v.Import.NewMounts, neverCopied): // a service would start without its files
 			return nil, importError(v, err)
+		case hasEdits && u.oneOff == "": // `run` does not claim that the project matches its files
+			return nil, copyError(v, err)
 		case e.tree != nil || !errors.Is(err, fs.ErrNotExist): // the source is not needed after its import
 			warnf(u.cmd, "local changes to the %s are not copied: %v", v.Source(), err)
 		}
@@ -77,22 +85,47 @@ func (u *update) planEdits() (all []*localEdits, _ error) {
 	return all, nil
 }
 
+func copyError(v *storage.Volume, err error) error {
+	return fmt.Errorf("cannot copy the local changes to the %s: %w", v.Source(), err)
+}
+
+var errTypeChanged = errors.New("a file has replaced a directory, or the reverse: rename it to import it again")
+
 func (u *update) findEdits(v *storage.Volume, before localdata.Index) (e *localEdits, err error) {
 	e = &localEdits{volume: v}
 	if e.tree, err = localdata.Scan(v.LocalPath); err != nil {
 		return e, err
 	}
 	if e.tree.IsFile != v.IsFile() {
-		return e, errors.New("a file has replaced a directory, or the reverse: rename it to import it again")
+		return e, errTypeChanged
 	}
 	if e.index, err = e.tree.Index(); err != nil {
 		return e, err
 	}
-	e.changes, e.deleted = e.index.Advance(before)
+	e.changes, e.missing = e.index.Advance(before)
 	for i, c := range e.changes {
 		e.changes[i].Force = u.mayOverwrite(e.localName(c.Path))
 	}
+	e.deletions = e.tree.Deletions(before, e.missing, localdata.Checkout(v.Import.Checkout))
 	return e, nil
+}
+
+// checkDeletions adds the deletions to the changes, unless a container has changed one of their files. They may then be
+// parts of a database, so all of them stay.
+func (u *update) checkDeletions(e *localEdits) error {
+	if len(e.deletions) == 0 {
+		return nil
+	}
+	result, err := u.merge(e, func(add archive.AddFunc) error { return localdata.WriteList(add, e.deletions) })
+	if err != nil || len(result.Conflicts) > 0 || !result.MergeDeletes {
+		return err
+	}
+	e.changes = append(e.changes, e.deletions...)
+	for _, c := range e.deletions {
+		delete(e.index, c.Path)
+	}
+	e.missing = slices.DeleteFunc(e.missing, func(name string) bool { return e.index[name] == "" })
+	return nil
 }
 
 func (u *update) mayOverwrite(name string) bool {
@@ -136,13 +169,18 @@ func (u *update) mountsEdit(id string, e *localEdits) bool {
 	return false
 }
 
-func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Change) error) error {
+func (u *update) merge(e *localEdits, entries func(archive.AddFunc) error) (wire.Result, error) {
 	_, listed := u.inventory.find(storage.Disk{Node: e.volume.Node}, e.volume.Path)
 	to := volumeclient.GroupUpload{Merge: true}
 	to.Lineage, to.Generation = listed.Lineage, listed.Generation
-	result, err := u.upload(e.volume, to, 0, func(add archive.AddFunc) error { return write(add, e.changes) })
+	return u.upload(e.volume, to, 0, entries)
+}
+
+func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Change) error) error {
+	result, err := u.merge(e, func(add archive.AddFunc) error { return write(add, e.changes) })
 	if err == nil && result.Conflicts != nil {
-		return fmt.Errorf("%w %s: `up --overwrite PATH` uses a local file nevertheless, but would corrupt a database",
+		return fmt.Errorf("%w %s\nTo keep the container's version, undo your change or move your file away. "+
+			"`up --overwrite PATH` uses your file, but would corrupt a database",
 			errConflict, e.joinNames(result.Conflicts))
 	}
 	return err
@@ -150,13 +188,14 @@ func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Ch
 
 var errConflict = errors.New("a container has also changed")
 
-// copyEdits stops the users of edited files, and updates the files. The rollout starts the users again.
+// copyEdits stops the users of edited files, and updates the files. The rollout starts the users again. An
+// obstacle that has appeared since planEdits must not leave them stopped, so it is only recorded in u.uncopied.
 func (u *update) copyEdits(edits []*localEdits) error {
 	for _, e := range edits {
 		err := u.stopAndCopy(e)
 		// A container wrote to a file when it stopped, or another one mounts it. The volume is unchanged.
 		if failure, ok := errors.AsType[*wire.Error](err); errors.Is(err, errConflict) || ok && failure.InUse {
-			warnf(u.cmd, "local changes to the %s are not copied: %v", e.volume.Source(), err)
+			u.uncopied = errors.Join(u.uncopied, copyError(e.volume, err))
 			continue
 		} else if err != nil {
 			return fmt.Errorf("copy %v: %w\nRun the command again to finish that and to start its services", e, err)
@@ -164,6 +203,7 @@ func (u *update) copyEdits(edits []*localEdits) error {
 		if e.volume.Import.Index, err = e.index.Encode(); err != nil {
 			return err
 		}
+		e.volume.Import.Checkout = string(e.tree.Checkout())
 		if err := u.inventory.record.store(u.cmd.Context(), u.nodes, u.storage.Record); err != nil {
 			return err
 		}

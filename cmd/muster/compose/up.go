@@ -131,6 +131,7 @@ func (u *update) up(f upFlags) error {
 	} else if err == nil && u.oneOff == "" {
 		state, err = u.awaitContainers(ctx, state)
 	}
+	err = errors.Join(err, u.uncopied)
 	if err != nil || u.oneOff != "" {
 		return err
 	}

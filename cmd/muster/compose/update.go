@@ -40,6 +40,7 @@ type update struct {
 	warned   []string
 
 	uninspected    error                      // failed inspections of new images, which stop up but not plan
+	uncopied       error                      // edits that copyEdits has skipped; fails up after the rollout
 	deferredImages map[string]translate.Image // by ID; see applyDeferredImages
 	dependents     []string                   // IDs; see selectDependents
 

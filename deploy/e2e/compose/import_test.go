@@ -51,6 +51,7 @@ func TestComposeBindKeepsWritesAndGetsLocalEdits_Long(t *testing.T) {
 	e2e.StartComposeCluster(t)
 	p := e2e.NewComposeProject(t)
 	shellIn(p, `mkdir -p app/.git; echo a >state.json; cd app; echo 1 >page; echo 1 >db; ln -s /missing link
+		mkdir keys; echo a >keys/alice; echo b >keys/bob
 		head -c 5000000 /dev/urandom >.git/pack; ln .git/pack hard; chown 70:71 db; chmod 600 db`)
 	p.Write(`web: {<<: *box, volumes: ["./app:/app", "./state.json:/state.json"]}`, "")
 	open, err := os.OpenFile(filepath.Join(filepath.Dir(p.File), "app/db"), os.O_RDWR, 0)
@@ -61,12 +62,19 @@ func TestComposeBindKeepsWritesAndGetsLocalEdits_Long(t *testing.T) {
 	p.Expect("web", "cd /app; busybox stat -c %u:%g:%a db; busybox stat -c %h:%s hard; busybox readlink link; "+
 		"echo written >db; echo b >>/state.json", "70:71:600 2:5000000 /missing")
 
-	shellIn(p, "cd app; echo 2 >page; mkdir -p new/dir; echo 3 >new/dir/file; rm hard")
-	upPrints(p, true, "in a container: app/hard")
-	p.Expect("web", "cd /app; cat page db new/dir/file /state.json; echo ha*", "2 written 3 a b hard")
+	shellIn(p, "cd app; echo 2 >page; mkdir -p new/dir; echo 3 >new/dir/file; rm keys/bob")
+	upPrints(p, true, "copying 5 local changes")
+	p.Expect("web", "cd /app; cat page db new/dir/file /state.json; echo keys/*", "2 written 3 a b keys/alice")
+
+	// Neither a file that a container has changed, nor the content of an emptied directory is deleted.
+	shellIn(p, "cd app; mv db ../db; echo c >keys/carol")
+	upPrints(p, true, "in a container: app/db")
+	shellIn(p, "cd app; mv ../db db; rm keys/*")
+	upPrints(p, true, "in a container: app/keys/alice")
+	p.Expect("web", "cd /app; cat db; echo keys/*", "written keys/alice keys/carol")
 
 	shellIn(p, "echo 4 >app/page; echo local >app/db")
-	upPrints(p, true, "a container has also changed app/db")
+	upPrints(p, false, "a container has also changed app/db")
 	p.Expect("web", "cat /app/page /app/db", "2 written")
 	upPrints(p, true, "copying 2 local changes", "--overwrite", "./app/db")
 	p.Expect("web", "cat /app/page /app/db /app/db.~*", "4 local written")

@@ -73,7 +73,9 @@ func TestComposeImportsPostgreSQLFromDocker(t *testing.T) {
 	shellIn(p, `! (docker ps -a; docker images) | grep muster-import || exit 1
 		NETWORK=host docker-compose up --wait bind; docker-compose exec -T bind psql -c 'delete from t'
 		docker-compose stop`)
-	upPrints(p, true, "local changes to the bind mount data are not copied")
+	upPrints(p, false, "cannot copy the local changes to the bind mount data")
+	shellIn(p, "mv data data.old")
+	upPrints(p, true, "")
 	for _, s := range services {
 		p.Expect(s, "psql -Atc 'select sum(n) from t'", "5000050001")
 	}

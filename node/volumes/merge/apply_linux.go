@@ -58,7 +58,7 @@ func (e *Edits) Conflicts(ctx context.Context) (paths []string, err error) {
 		if err = errors.Join(err, context.Cause(ctx)); err != nil {
 			return nil, err
 		}
-		if conflict && !c.Force {
+		if conflict && (c.Delete || !c.Force) {
 			paths = append(paths, c.Path)
 		}
 	}
@@ -68,12 +68,12 @@ func (e *Edits) Conflicts(ctx context.Context) (paths []string, err error) {
 func (e *Edits) hasConflict(c Change) (bool, error) {
 	info, err := e.volume.Lstat(c.Path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
-		return c.From != "" || e.isJournal(c.Path), nil
+		return !c.Delete && (c.From != "" || e.isJournal(c.Path)), nil
 	} else if err != nil {
 		return false, err
 	}
 	current, err := Digest(regularFiles{e.volume}, c.Path, info)
-	if err != nil || current == c.To {
+	if err != nil || (current == c.To && !c.Delete) {
 		return false, err
 	}
 	// SQLite's recent writes are in a separate file, which would corrupt another version of the database.
@@ -113,6 +113,13 @@ func (e *Edits) Apply(ctx context.Context, now time.Time) (conflicts []string, e
 }
 
 func (e *Edits) applyChange(c Change, now time.Time) error {
+	if c.Delete {
+		err := e.volume.Remove(c.Path)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
+			return nil
+		}
+		return err
+	}
 	if err := e.volume.MkdirAll(path.Dir(c.Path), 0o755); err != nil { // a container may have deleted it
 		return err
 	}

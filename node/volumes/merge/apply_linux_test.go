@@ -48,7 +48,7 @@ func TestApplyKeepsChangesOfContainers(t *testing.T) {
 			}
 			shell("mkdir -p v/d s/files/d; echo old | tee v/a v/d/b; echo new | tee s/files/a s/files/d/b")
 			from, to := digest("v/a"), digest("s/files/a")
-			list, err := json.Marshal([]Change{{"a", from, to, false}, {"d/b", from, to, c.force}})
+			list, err := json.Marshal([]Change{{"a", from, to, false, false}, {"d/b", from, to, c.force, false}})
 			check(errors.Join(err, os.WriteFile(dir+"/s/"+ListFile, list, 0o600)))
 			shell("cd v; " + c.container)
 			staged, stagedErr := os.OpenRoot(dir + "/s")
@@ -82,5 +82,45 @@ func TestLocalJournalConflictsWithDatabaseInVolume(t *testing.T) {
 	edits := Edits{volume: volume, Changes: []Change{{Path: "db-wal"}, {Path: "new"}, {Path: "new-wal"}}}
 	if got, err := edits.Conflicts(t.Context()); err != nil || strings.Join(got, " ") != "db-wal" {
 		t.Errorf("got %q and %v, want db-wal", got, err)
+	}
+}
+
+func TestDeleteRemovesOnlyUnchangedFiles(t *testing.T) {
+	for container, want := range map[string]string{
+		"true":             "",
+		"rm b":             "",
+		"echo data >b":     "a b",
+		"echo data >b-wal": "a b b-wal",
+		"rm b; mkdir b":    "a b",
+	} {
+		dir := t.TempDir()
+		shell := func(script string) string {
+			out, err := exec.Command("sh", "-ec", `cd "$0"; `+script, dir).Output()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return strings.Join(strings.Fields(string(out)), " ")
+		}
+		shell("echo old | tee a b")
+		volume, err := os.OpenRoot(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer volume.Close()
+		info, err := volume.Lstat("a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		from, err := Digest(volume.FS(), "a", info)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shell(container)
+
+		changes := []Change{{Path: "a", From: from, Delete: true}, {Path: "b", From: from, Delete: true, Force: true}}
+		conflicts, err := (&Edits{volume: volume, Changes: changes}).Apply(t.Context(), time.Now())
+		if got := shell("ls"); err != nil || got != want || (conflicts == nil) != (want == "") {
+			t.Errorf("%s: %q remain (conflicts %q, error %v), want %q", container, got, conflicts, err, want)
+		}
 	}
 }

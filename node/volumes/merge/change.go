@@ -13,13 +13,15 @@ const (
 	FilesDir = "files"        // the new versions
 )
 
-// Change describes an edited or new entry.
+// Change describes an edited, new or deleted entry.
 type Change struct {
 	Path string `json:"path"`           // relative to the volume
 	From string `json:"from,omitempty"` // Digest of the version that the client copied last; empty for a new entry
 	To   string `json:"to"`
 	// Force resolves a conflict by renaming the volume's version.
 	Force bool `json:"force,omitempty"`
+	// Delete removes a file that still has the version From. To is empty, and Force has no effect.
+	Delete bool `json:"delete,omitempty"`
 }
 
 // Directory is the digest of every directory.

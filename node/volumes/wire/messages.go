@@ -177,7 +177,8 @@ type Result struct {
 
 	Volumes []string `json:"volumes,omitempty"` // the names of the volumes in a backup, if it has several parts
 
-	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
+	Conflicts    []string `json:"conflicts,omitempty"`    // some of the paths because of which Merge has changed nothing
+	MergeDeletes bool     `json:"mergeDeletes,omitempty"` // Merge supports deletions, which 0.7.0 does not
 
 	// These describe a standby copy after Check, Follow, Settle or VerifyCopy.
 	Verified time.Time `json:"verified,omitzero"`  // when all its content was last checked; zero if never, or if Damaged

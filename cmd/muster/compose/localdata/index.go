@@ -29,13 +29,16 @@ const (
 // ErrTooManyFiles means that a tree cannot have an Index.
 var ErrTooManyFiles = fmt.Errorf("it has more than %d files: mount the files that you edit separately", maxIndexEntries)
 
-// Index returns the versions of the entries. It omits .git and node_modules, which are large and not edited by hand.
+// isTracked is false for .git and node_modules, which are large and not edited by hand.
+func (e entry) isTracked() bool {
+	parts := strings.Split(e.name, "/")
+	return e.name != "." && !slices.Contains(parts, ".git") && !slices.Contains(parts, "node_modules") &&
+		utf8.ValidString(e.name)
+}
+
+// Index returns the versions of the tracked entries.
 func (t *Tree) Index() (Index, error) {
-	tracked := slices.DeleteFunc(slices.Clone(t.entries), func(e entry) bool {
-		parts := strings.Split(e.name, "/")
-		return e.name == "." || slices.Contains(parts, ".git") || slices.Contains(parts, "node_modules") ||
-			!utf8.ValidString(e.name)
-	})
+	tracked := slices.DeleteFunc(slices.Clone(t.entries), func(e entry) bool { return !e.isTracked() })
 	if len(tracked) > maxIndexEntries {
 		return nil, ErrTooManyFiles
 	}
@@ -55,9 +58,9 @@ func (t *Tree) Index() (Index, error) {
 // missingMark follows the version of an entry that the cluster has, but the last client did not.
 const missingMark = " missing"
 
-// Advance returns the edits that lead from an earlier index to this one. It adds the entries that are missing now,
-// because another checkout may still have them.
-func (x Index) Advance(before Index) (changes []merge.Change, deleted []string) {
+// Advance returns the edits that lead from an earlier index to this one. It also returns the entries that have gone
+// missing, and adds them to the index, because another checkout may still have them.
+func (x Index) Advance(before Index) (changes []merge.Change, missing []string) {
 	for _, name := range slices.Sorted(maps.Keys(x)) {
 		if x[name] != strings.TrimSuffix(before[name], missingMark) {
 			from, _, _ := strings.Cut(before[name], " ")
@@ -68,11 +71,11 @@ func (x Index) Advance(before Index) (changes []merge.Change, deleted []string) 
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if x[name] == "" {
 			if x[name] = strings.TrimSuffix(before[name], missingMark) + missingMark; x[name] != before[name] {
-				deleted = append(deleted, name)
+				missing = append(missing, name)
 			}
 		}
 	}
-	return changes, deleted
+	return changes, missing
 }
 
 // Encode returns the stored form of the index.

@@ -40,7 +40,7 @@ func TestFileThatAnotherCheckoutLacksIsNotAnEdit(t *testing.T) {
 		{Index{}, "[] [db]"},
 		{Index{}, "[] []"},
 		{Index{"db": "1 600"}, "[] []"},
-		{Index{"db": "2 600"}, "[{db 1 2 false}] []"},
+		{Index{"db": "2 600"}, "[{db 1 2 false false}] []"},
 	} {
 		if got := fmt.Sprint(step.index.Advance(before)); got != step.want {
 			t.Errorf("from %v to %v: got %s, want %s", before, step.index, got, step.want)

@@ -12,6 +12,9 @@ type Import struct {
 	File    bool   `json:"file,omitempty"`  // containers mount FileName
 	Index   []byte `json:"index,omitempty"` // the encoded localdata.Index of a bind mount, as last copied
 
+	// Checkout is the localdata.Checkout in which Index was last updated.
+	Checkout string `json:"checkout,omitempty"`
+
 	// NewMounts lists the paths in the volume that have local files, and that the update mounts for the first time.
 	NewMounts []string `json:"-"`
 }
