@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"path"
-	"strings"
 
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
@@ -46,8 +45,7 @@ func (s *configStore) list() (all []object, err error) {
 	}
 	for _, item := range list.Items {
 		o := object{id: item.Name, owner: ownerOf(item.Name, nil)}
-		project, _, inGroup := strings.Cut(strings.TrimPrefix(item.Name, "/"), "/")
-		if inGroup && translate.OwnsConfig(item.Name, labels["/"+project]) {
+		if group := path.Dir(item.Name); group != "/" && translate.OwnsConfig(item.Name, labels[group]) {
 			o.owner = composeOwner
 		}
 		for _, user := range item.UsedBy {

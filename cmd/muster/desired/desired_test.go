@@ -38,9 +38,11 @@ func writeTree(t *testing.T, files tree) string {
 var responses = map[string]string{
 	"/v2/apps": `{"apps":[{"id":"/web"}, {"id":"/old","version":"7"}, {"id":"/kubernetes/k/etcd"}, {"id":"/proxy"},
 		{"id":"/db","dependencies":["/proxy"],"container":{"volumes":[{"containerPath":"d","persistent":{"size":1}}]}},
+		{"id":"/shop/prod/web","labels":{"muster.compose.project":"shop/prod","muster.compose.items":"config:/shop/prod/a"}},
 		{"id":"/blog/web","labels":{"muster.compose.project":"blog","muster.compose.items":"config:/blog/site,config:/x/old"}}]}`,
 	"/v1/jobs": `[{"id":"blog.init","labels":{"muster.compose.project":"blog"}}, {"id":"batch.busy","activeRuns":[{}]}]`,
 	"/muster/v1/configs": `{"items":[{"name":"/blog/site"}, {"name":"/blog/bind.x"}, {"name":"/down/compose/volumes"},
+		{"name":"/shop/prod/a"}, {"name":"/shop/prod/bind.nginx.conf"},
 		{"name":"/proxy","usedBy":[{"service":"/proxy"}]}, {"name":"/x/old","usedBy":[{"service":"/old"}]}]}`,
 	"/muster/v1/browse/service-definition": `{"text":"id: /web"}`,
 	"/muster/v1/settings/profiles":         `[{"name":"all","values":{"docker_config":"<redacted>"}}]`,
