@@ -94,7 +94,7 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 		}
 		service.Repair.offline = len(offline) > 0 && len(offline) == len(service.Faults) &&
 			service.Ready+len(offline) >= service.Wanted && !service.Repair.Failed
-		(*f)[first:].completeRemedies(service.Repair)
+		(*f)[first:].completeRemedies(service)
 		if !service.Global && (failing || service.Ready < service.Wanted) {
 			f.addUnconfirmed(service.ID, Node{})
 		}
@@ -148,7 +148,7 @@ func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHis
 	}
 	s.Repair.Unplaced, s.Repair.task = i.Unplaced, i.Task
 	s.Repair.restarting = i.Fault == "" && crashes.count > 0
-	(*f)[first:].completeRemedies(s.Repair)
+	(*f)[first:].completeRemedies(s)
 }
 
 // checkGlobalService reports the problems that belong to no single node.

@@ -39,15 +39,21 @@ type Repair struct {
 }
 
 // remedy returns the remedy for a service that lacks ready instances. node is set if the problem belongs to one.
-func (r Repair) remedy(service, node string) string {
+// composeName is set for a Compose service, whose next `compose up` would undo a change by a service command.
+func (r Repair) remedy(service, composeName, node string) string {
 	if r.offline {
 		return offlineRemedy(service)
 	}
 	look := Remedyf("see `muster service show %s`", service)
 	fix := Remedyf("remove the cause, and restart all instances with `muster service restart %s`", service)
+	if composeName != "" {
+		fix = Remedyf("remove the cause, and restart all instances with `muster compose restart %s`", composeName)
+	}
 	switch {
 	case r.ObstacleRemedy != "":
 		fix = r.ObstacleRemedy
+	case r.Unplaced && composeName != "":
+		fix = "provide what it waits for, or change its Compose file and run `muster compose up`"
 	case r.Unplaced:
 		fix = "provide what it waits for, or change its definition and run `muster service run FILE`"
 	case node != "":
@@ -61,6 +67,8 @@ func (r Repair) remedy(service, node string) string {
 		look = Remedyf("see `muster service logs %s`", service)
 	}
 	switch {
+	case r.Stable > 0 && composeName != "":
+		fix = "if an update caused it, run `muster compose up` with the previous files; otherwise " + fix
 	case r.StableIsDefault:
 		fix = Remedyf("if an update caused it, run `muster service rollback %s`; otherwise ", service) + fix
 	case r.Stable > 0:
@@ -69,11 +77,11 @@ func (r Repair) remedy(service, node string) string {
 	return look + "; " + fix
 }
 
-// completeRemedies gives a service's problems the remedy that follows from r, unless they have one.
-func (f findings) completeRemedies(r Repair) {
+// completeRemedies gives a service's problems the remedy that follows from its Repair, unless they have one.
+func (f findings) completeRemedies(s Service) {
 	for n, p := range f {
 		if p.Remedy == "" {
-			f[n].Remedy = r.remedy(p.Subject.Name, p.Node)
+			f[n].Remedy = s.Repair.remedy(p.Subject.Name, s.ComposeName, p.Node)
 		}
 	}
 }

@@ -13,8 +13,29 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/remedies.txt")
 
+// composeServices has a problem for each remedy of a Compose service.
+const composeServices = `'services': [
+	{'id': 'a', 'composeName': 'w', 'condition': 'down', 'repair': {'unplaced': true, 'stable': 2}},
+	{'id': 'b', 'composeName': 'w', 'condition': 'down', 'repair': {'failed': true, 'stable': 1, 'stableIsDefault': true}},
+	{'id': 'c', 'composeName': 'w', 'noNode': true}, {'id': 'd', 'composeName': 'w', 'quarantined': true}],
+	'schedulers': [{'name': 'services', 'quarantined': [{'id': 'd'}]}]`
+
+func TestComposeServiceIsRepairedWithComposeCommands(t *testing.T) {
+	found := Find(parse(t, composeServices))
+	if len(found) != 4 {
+		t.Fatalf("got %s, want a problem for each service", brief(found))
+	}
+	bypassesCompose := regexp.MustCompile("muster service (run|restart|rollback|rm)")
+	for _, p := range found {
+		if bypassesCompose.MatchString(p.Remedy) || !strings.Contains(p.Remedy, "muster compose") {
+			t.Errorf("%s: %s", p.Kind, p.Remedy)
+		}
+	}
+}
+
 // remedyTests reaches the remedies that ruleTests does not.
 var remedyTests = []string{
+	composeServices,
 	`'services': [{'id': 'a', 'condition': 'down', 'repair': {'unplaced': true, 'stable': 2}},
 		{'id': 'c', 'progress': '1'},
 		{'id': 'd', 'lastCrash': {'time': NOW, 'repeated': true}, 'repair': {'failed': true, 'stableIsDefault': true}}]`,

@@ -3,6 +3,7 @@ package problems
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -20,6 +21,9 @@ func (f *findings) checkService(s Service, crashes crashHistory) {
 	cause := func() string { return cmp.Or(s.Why, fmt.Sprintf("%d of %d ready", s.Ready, s.Wanted)) }
 	switch {
 	case s.Quarantined: // see checkSchedulers
+	case s.NoNode && s.ComposeName != "":
+		f.add(ServiceMatchesNoNode, s.ID, cause()).Remedy = "correct its constraints or pools and run " +
+			"`muster compose up`, or start a node that matches them; `muster node list` shows the pools and labels"
 	case s.NoNode:
 		f.add(ServiceMatchesNoNode, s.ID, cause())
 	case crashes.count >= loopCrashes:
@@ -80,7 +84,10 @@ func (f *findings) checkSchedulers(s *Snapshot) {
 			kind = JobQuarantined
 		}
 		for _, q := range h.Quarantined {
-			f.add(kind, q.ID, q.Reason)
+			p := f.add(kind, q.ID, q.Reason)
+			if slices.ContainsFunc(s.Services, func(sv Service) bool { return sv.ID == q.ID && sv.ComposeName != "" }) {
+				p.Remedy = "correct its Compose file, and run `muster compose up`"
+			}
 		}
 	}
 }

@@ -311,7 +311,7 @@ func (c LiveCopy) describeLocation() string {
 	if !c.Drained {
 		return "is on " + c.Host
 	}
-	return fmt.Sprintf("is on %s, which is drained: run `muster node reactivate %[1]s` or "+
+	return fmt.Sprintf("is on %s, which is drained: have an admin run `muster node reactivate %[1]s` or "+
 		"`muster node drain %[1]s --move-volumes`", c.Host)
 }
 

@@ -20,7 +20,8 @@ func (p Policy) ResolveNodeValues(a *definition.App, agent string, previous *def
 	labels := p.TrustedLabels(agent)
 	for _, key := range a.NodeLabels {
 		if v.Labels[key] = labels[key]; labels[key] == "" {
-			return v, fmt.Errorf("the node has no label %s: run `muster node set NODE --label %[1]s=VALUE`", key)
+			return v, fmt.Errorf(
+				"the node has no label %s: have an admin run `muster node set NODE --label %[1]s=VALUE`", key)
 		}
 	}
 	for _, kind := range kinds {

@@ -353,7 +353,7 @@ func TestRefusalNamesTheVolumeAndItsDrainedNode(t *testing.T) {
 	w.steps("is shop_web#1 KILLED")
 	w.expectLaunches("b")
 
-	const want = "the volume /shop/files is on a, which is drained: run `muster node reactivate a`"
+	const want = "the volume /shop/files is on a, which is drained: have an admin run `muster node reactivate a`"
 	web := w.s.services["/shop/web"]
 	if got := web.volumeExclusion(web.App, false)("agent-b"); !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want the prefix %q", got, want)

@@ -86,8 +86,8 @@ func (p placer) holdReplacement(i *Instance, o *placement.Offer) {
 	}
 	text := p.volume.DescribeLoss(i)
 	if !p.isLost(i) {
-		text = fmt.Sprintf("instance %d has its volume on an earlier node of this name: if that is lost, run "+
-			"`muster node gone %s`", i.Index, i.Agent)
+		text = fmt.Sprintf("instance %d has its volume on an earlier node of this name: if that is lost, "+
+			"have an admin run `muster node gone %s`", i.Index, i.Agent)
 		p.track(i, i.TaskIDs()) // the task of a spare instance is not polled otherwise
 	}
 	p.refuse(p.now, o.Node.Agent, o.Node.Host, text)

@@ -69,7 +69,9 @@ func (u updater) findBlocker(c *census) *Instance {
 
 func (sv *Service) describeSelfBlocked() *Verdict {
 	cause := "a new instance fits only in place of an old one, as on " + sv.blocker.Host
-	if refusal, refused := sv.refusals[sv.blocker.Agent]; refused {
+	if shortage := sv.policy.QuotaShortage(sv.id, sv.nextCharge()); shortage != "" {
+		cause = "a new instance fits only in place of an old one (" + shortage + ")"
+	} else if refusal, refused := sv.refusals[sv.blocker.Agent]; refused {
 		cause += " (" + refusal.Text + ")"
 	}
 	cause += ", but minimumHealthCapacity lets none stop first"
