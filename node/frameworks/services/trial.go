@@ -215,6 +215,9 @@ func (u updater) recordTrialFailure(i *Instance) {
 	if !i.ReadySince.IsZero() {
 		t.FailedAfter = max(t.FailedAfter, u.now.Sub(i.ReadySince))
 	}
+	if !t.Finished.IsZero() { // a restart without a leader changes no task's state, so nothing else records progress
+		t.progressed = u.now
+	}
 	t.Attempts++
 	t.Failure = u.LastFailure
 	t.FailedIndex = i.Index

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
 )
 
@@ -362,7 +364,8 @@ func TestUpdateBlockedByItsOwnQuota(t *testing.T) {
 
 	q.expect(2, 2, q.all("/shop/web", "RUNNING"), `change /shop/web :: {"cmd":"v2"}`)
 	w.wantStops(0, "wait 5s")
-	if v := w.s.Summary(w.now, "/shop/web").Verdict; v.Kind != FailureSelfBlocked || !strings.Contains(v.Cause, "quota") {
+	v := w.s.Summary(w.now, "/shop/web").Verdict
+	if v.Kind != FailureSelfBlocked || !strings.Contains(v.Cause, "quota") || strings.Contains(v.Cause, "as on a") {
 		t.Errorf("got the verdict %+v", v)
 	}
 
@@ -459,4 +462,23 @@ func TestFailedCheckRestartsObservation(t *testing.T) {
 	is := w.launch() + "RUNNING "
 	w.wantStops(0, is+"healthy", "wait 5s", is+"unhealthy", "wait 1s", is+"healthy", "wait 9s")
 	w.wantStops(1, "wait 1s")
+}
+
+func TestOfflineRestartAfterAnUpdateIsNoStall(t *testing.T) {
+	w := newEmptyTrialWorld(t)
+	w.playLines("wait 1h", `run :: {"id":"/web","cmd":"v1"}`)
+	w.playLines(w.launch()+"RUNNING", "wait 15s")
+	w.wantVerdict(VerdictStable, "")
+
+	i := w.s.services["/web"].sortedInstances()[0]
+	status := &mesos.TaskStatus{
+		TaskId: &mesos.TaskID{Value: &i.Task}, AgentId: &mesos.AgentID{Value: &i.Agent},
+		State: mesos.TaskState_TASK_RUNNING.Enum(),
+	}
+	tasklabel.OfflineRestarts{Count: 1, Time: w.now, Cause: "the machine has rebooted"}.AddTo(status)
+	w.handle(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: status}})
+	w.playLines("wait 1s")
+	w.wantVerdict(VerdictPending, "")
+	w.playLines("wait 1m")
+	w.wantVerdict(VerdictStable, "")
 }
