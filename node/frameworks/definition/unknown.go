@@ -17,6 +17,12 @@ type UnknownField struct {
 	Suggestion string
 }
 
+// BelongsAtTopLevel reports whether the field is spelled correctly, but belongs directly in its app, pod or group. The
+// suggestion then only repeats its name.
+func (f UnknownField) BelongsAtTopLevel() bool {
+	return strings.HasSuffix(f.Path, "."+f.Suggestion) && !strings.Contains(f.Suggestion, ".")
+}
+
 // maxUnknownFields limits the result of UnknownFields.
 const maxUnknownFields = 100
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"muster/node/frameworks/definition"
 )
 
 const maxReported = 20 // maximum number of unknown fields to list in an error
@@ -32,7 +34,9 @@ func (f UnknownField) steps() []string {
 
 func (f UnknownField) message() string {
 	text := fmt.Sprintf("unknown field %.200q", f.Path)
-	if f.Suggestion != "" {
+	if definition.UnknownField(f).BelongsAtTopLevel() {
+		text += "; it belongs at the top level of the definition"
+	} else if f.Suggestion != "" {
 		text += fmt.Sprintf("; did you mean %q?", f.Suggestion)
 	}
 	return text

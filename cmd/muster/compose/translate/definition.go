@@ -55,6 +55,8 @@ func parseService(def map[string]any) (*definition.App, error) {
 func (s *service) failUnknown(f definition.UnknownField) {
 	if f.Suggestion == "" {
 		s.failAt(extensionKey+"."+f.Path, "unknown field")
+	} else if f.BelongsAtTopLevel() {
+		s.failAt(extensionKey+"."+f.Path, "unknown field; did you mean %q?", extensionKey+"."+f.Suggestion)
 	} else {
 		s.failAt(extensionKey+"."+f.Path, "unknown field; did you mean %q?", f.Suggestion)
 	}

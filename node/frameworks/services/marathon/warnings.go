@@ -51,7 +51,9 @@ func quoteWarning(text string) string {
 func ignoredFields(prefix string, raw map[string]any) (texts []string) {
 	for _, f := range definition.UnknownFields(raw) {
 		text := "ignored unknown field " + prefix + f.Path
-		if f.Suggestion != "" {
+		if f.BelongsAtTopLevel() {
+			text += " (it belongs at the top level of the definition)"
+		} else if f.Suggestion != "" {
 			text += " (did you mean " + f.Suggestion + "?)"
 		}
 		texts = append(texts, text)
