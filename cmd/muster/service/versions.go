@@ -19,6 +19,8 @@ import (
 type versions struct {
 	Versions []string           `json:"versions"`
 	History  []marathon.Version `json:"history"`
+
+	LastStable int `json:"lastStable,omitempty"` // the number of the default version for a rollback, or 0
 }
 
 func getVersions(c *cobra.Command, nodes *client.Client, id string) (v versions, err error) {
@@ -115,7 +117,7 @@ func rollbackCommand() *cobra.Command {
 			}
 			if a.CanaryStatus != nil { // the previous version may be the canary's, if the service was scaled since
 				args = append(args, a.CanaryStatus.StableVersion)
-			} else if h := known.History; a.UpdatesInWaves() && len(h) > 1 && !h[1].Stable {
+			} else if h := known.History; a.UpdatesInWaves() && known.LastStable == 0 && len(h) > 1 && !h[1].Stable {
 				return fmt.Errorf("version %d never became ready on all nodes: "+
 					"name a version from `muster service versions %s`", h[1].Number, a.ID)
 			}
@@ -127,6 +129,9 @@ func rollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if implicit {
+			output.Notef(c, "rolling back to version %s", known.nameOf(version))
+		}
 		if err := updateService(c, nodes, args[0], map[string]string{"version": version}); err != nil {
 			return err
 		}
@@ -137,8 +142,8 @@ func rollbackCommand() *cobra.Command {
 	}
 	const use, short = "rollback SERVICE [VERSION]", "Roll a service back to an earlier version"
 	c := withWaitFlag(cli.ServiceCommand(use, short, cobra.RangeArgs(1, 2), run))
-	c.Long = `Rolls a service back to its previous version, or to VERSION, which is a number or a timestamp.
-During a canary update, it abandons the update.
+	c.Long = `Rolls a service back to its last stable version, or to VERSION, which is a number or a timestamp.
+If no earlier version was stable, it selects the previous one. During a canary update, it abandons the update.
 The rollback creates a new version. ` + "`muster service versions` lists the versions."
 	c.Example = `  muster service rollback web`
 	return c
@@ -146,6 +151,9 @@ The rollback creates a new version. ` + "`muster service versions` lists the ver
 
 // choose returns the version that a rollback's optional argument selects.
 func (v versions) choose(args []string) (string, error) {
+	if len(args) == 0 && v.LastStable > 0 {
+		args = []string{strconv.Itoa(v.LastStable)}
+	}
 	if len(args) == 0 {
 		if len(v.Versions) < 2 {
 			return "", errors.New("the service has no earlier version to roll back to")

@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -40,5 +41,19 @@ func TestRollbackDoesNotChooseAVersionThatStoppedInAWave(t *testing.T) {
 		if (err != nil) != c.rejected || c.rejected && !strings.Contains(err.Error(), "name a version") {
 			t.Errorf("%+v: got %v", c, err)
 		}
+	}
+}
+
+func TestRollbackChoosesAndNamesTheLastStableVersion(t *testing.T) {
+	var update []byte
+	out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			update, _ = io.ReadAll(r.Body)
+		}
+		fmt.Fprint(w, `{"app":{"id":"/a","assessment":{},"tasks":[]},"versions":["t3","t2","t1"],"lastStable":1,
+			"history":[{"number":3,"version":"t3"},{"number":2,"version":"t2"},{"number":1,"version":"t1"}]}`)
+	}, "", "rollback", "a", "--wait=false")
+	if err != nil || !strings.Contains(string(update), `"t1"`) || !strings.Contains(out, "back to version 1") {
+		t.Errorf("got %v after the update %s:\n%s", err, update, out)
 	}
 }

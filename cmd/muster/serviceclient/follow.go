@@ -258,7 +258,11 @@ func (f *follower) outcome(apps appsByID) error {
 					fmt.Errorf("%s: the deployment did not complete: the service was rolled back or deleted", id))
 			}
 		case a.Version > f.change.Version:
-			return f.withCauses(fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id))
+			text := "it was superseded or rolled back"
+			if number := f.last.RollbackVersions[id]; number > 0 {
+				text += fmt.Sprintf(" to version %d", number)
+			}
+			return f.withCauses(fmt.Errorf("%s: the deployment did not complete: %s", id, text))
 		case a.Quarantine != "" && a.Version == f.change.Version && a.Running < a.Instances:
 			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
 		case a.Exited.Failure() != nil && a.VersionInfo.LastConfigChange == f.change.Version:

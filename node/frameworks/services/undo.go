@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/offers/tenant"
 )
 
 // Deployment returns a copy of a running deployment, or definition.ErrUnknown.
@@ -34,7 +35,8 @@ func (sv *Service) rollbackTarget() *definition.App {
 }
 
 // rollbackTargetFor returns the definition to restore if the update to next is rolled back. It skips a version that
-// was never promoted, because a rollback has no canaries and would start that version everywhere. next may be nil.
+// was never promoted, because a rollback has no canaries and would start that version everywhere. It also skips
+// one that is still on trial. next may be nil.
 func (sv *Service) rollbackTargetFor(next *definition.App) *definition.App {
 	if sv.inCanary() && (next == nil || !sameConfig(sv.App, next)) {
 		return sv.Active
@@ -42,7 +44,68 @@ func (sv *Service) rollbackTargetFor(next *definition.App) *definition.App {
 	if next != sv.App && sv.awaitsCanary() {
 		return sv.Active
 	}
+	if sv.openTrial() != nil && !sv.inCanary() && sv.App.Instances > 0 && !sv.wasStable(sv.App) {
+		if n := sv.lastWorkingVersion(); n >= 0 && sv.mayRestore(sv.versions[n]) {
+			return sv.versions[n]
+		}
+	}
 	return sv.App
+}
+
+// wasStable reports whether any version with the configuration of a definition is marked as stable. A version that
+// changes no task, such as one with other labels, need not have its own mark.
+func (sv *Service) wasStable(a *definition.App) bool {
+	for n, v := range sv.versions {
+		if sameConfig(v, a) && !sv.marks[n].StableSince.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// lastWorkingVersion returns the position of the newest version before the latest one whose configuration was stable,
+// or -1.
+func (sv *Service) lastWorkingVersion() int {
+	n := len(sv.versions) - 2
+	for n >= 0 && !sv.wasStable(sv.versions[n]) {
+		n--
+	}
+	return max(n, -1)
+}
+
+// mayRestore reports whether an automatic rollback, which has no caller to authorize, may return to a version from the
+// history. Since it was replaced, a group's deployers could change its secrets, images and volumes.
+func (sv *Service) mayRestore(a *definition.App) bool {
+	return !slices.ContainsFunc(sv.policy.Directory().Tenants, func(group string) bool {
+		return tenant.Contains(group, sv.id) && sv.policy.CheckTasksConfined(group, sv.id, a) != nil
+	})
+}
+
+// LastStableVersion returns the number of the version that a rollback without a version restores, or 0 if no earlier
+// configuration was stable.
+func (s *Scheduler) LastStableVersion(id string) int {
+	if sv := s.services[id]; sv != nil {
+		if n := sv.lastWorkingVersion(); n >= 0 {
+			return sv.marks[n].Number
+		}
+	}
+	return 0
+}
+
+// RollbackVersions returns the numbers of the versions that a rollback of a deployment restores, by service. It omits
+// new services, and versions that the history no longer has.
+func (s *Scheduler) RollbackVersions(d Deployment) map[string]int {
+	numbers := map[string]int{}
+	for id, target := range d.Previous {
+		sv := s.services[id]
+		if sv == nil || target == nil {
+			continue
+		}
+		if n := slices.IndexFunc(sv.versions, func(a *definition.App) bool { return a.Version == target.Version }); n >= 0 {
+			numbers[id] = sv.marks[n].Number
+		}
+	}
+	return numbers
 }
 
 // awaitsCanary reports whether the latest definition needs canaries or waves, but its deployment step has not begun.

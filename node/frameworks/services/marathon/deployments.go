@@ -19,6 +19,9 @@ type Deployment struct {
 	CurrentStep    int             `json:"currentStep"` // 1-based
 	TotalSteps     int             `json:"totalSteps"`
 	UndoError      string          `json:"undoError,omitempty"` // why the automatic rollback failed; not in Marathon
+
+	// RollbackVersions holds the version numbers that a rollback restores, by service. It is not in Marathon.
+	RollbackVersions map[string]int `json:"rollbackVersions,omitempty"`
 }
 
 // Step is a set of actions that run concurrently.
@@ -95,6 +98,7 @@ func (a *API) deployments(w http.ResponseWriter, r *http.Request) error {
 				continue
 			}
 			v := deploymentOf(d)
+			v.RollbackVersions = s.RollbackVersions(d)
 			for n, action := range v.CurrentActions {
 				if def := s.App(action.App); def != nil && len(def.ReadinessChecks) > 0 {
 					st, _, _ := s.Service(now, action.App)

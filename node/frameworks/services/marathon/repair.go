@@ -30,12 +30,13 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 		}
 	}
 
-	for n, v := range s.History(a.App.ID) {
+	for _, v := range s.History(a.App.ID) {
 		if v.Stable && v.App.VersionInfo.LastConfigChange == config && !r.Failed {
 			break // this configuration has worked, and has not failed since, so a rollback would not help
 		}
 		if v.Stable && v.App.VersionInfo.LastConfigChange != config {
-			r.Stable, r.StableIsDefault = v.Number, n == 1 || a.Canary != nil
+			r.Stable = v.Number
+			r.StableIsDefault = v.Number == s.LastStableVersion(a.App.ID) || a.Canary != nil
 			break
 		}
 	}

@@ -60,12 +60,14 @@ func (a *API) appVersions(w http.ResponseWriter, r *http.Request, id, version st
 	var def *definition.App
 	var stamps []string
 	var history []services.Version
+	var lastStable int
 	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		switch {
 		case !a.visibleAsApp(r)(s.App(id)):
 			return unknown(id)
 		case version == "":
 			stamps, history = versionsOf(s, id), s.History(id)
+			lastStable = s.LastStableVersion(id)
 		default:
 			def, err = earlier(s, id, version)
 		}
@@ -81,6 +83,9 @@ func (a *API) appVersions(w http.ResponseWriter, r *http.Request, id, version st
 	if slices.Contains(r.URL.Query()["embed"], "history") {
 		if response["history"], err = describeHistory(history); err != nil {
 			return err
+		}
+		if lastStable > 0 {
+			response["lastStable"] = lastStable
 		}
 	}
 	return write(w, http.StatusOK, response)

@@ -79,8 +79,8 @@ function InProgress({
               sure="Undo the deployment"
               work={() => send("DELETE", `v2/deployments/${encodeURIComponent(d.id)}`)}
             >
-              These services return to their previous definitions: {[...d.affectedApps, ...d.affectedPods].join(", ")}.
-              A service that the deployment created is deleted with its volumes.
+              These services are rolled back: {rollbackTargets(d)}. A service that the deployment created is deleted
+              with its volumes.
             </Act>
           </span>
         )}
@@ -91,6 +91,12 @@ function InProgress({
       {d && d.steps.length > 2 && <Steps steps={d.steps} current={d.currentStep} />}
     </section>
   );
+}
+
+/** rollbackTargets lists a deployment's services, each with the version that a rollback restores. */
+function rollbackTargets(d: Deployment): string {
+  const describe = (id: string) => (d.rollbackVersions?.[id] ? `${id} to version ${d.rollbackVersions[id]}` : id);
+  return [...d.affectedApps, ...d.affectedPods].map(describe).join(", ");
 }
 
 const maxActions = 8;

@@ -110,6 +110,7 @@ export interface Deployment {
   affectedPods: string[];
   steps: Step[];
   currentStep: number; // starts at 1
+  rollbackVersions?: Record<string, number>; // by service; lacks the services that the deployment creates
 }
 
 export interface Step {
