@@ -46,6 +46,9 @@ type Spec struct {
 	ChownDirs   []string // host directories of volumes that are chowned to the container's user
 	HiddenPaths []string // host paths to hide from the container, in addition to those that the driver hides
 
+	// Overcommitted makes the kernel kill the container before ordinary ones if the machine runs out of memory.
+	Overcommitted bool
+
 	// Parent is the running container that this one is nested in, or "" for a top-level container. A nested container
 	// shares its parent's network, IPC namespace and host name.
 	Parent        ID

@@ -37,6 +37,7 @@ func (d *Driver) limits(spec isolate.Spec) state.Limits {
 		l.Pids = spec.PidsLimit + setupThreads
 	}
 	l.Lent = spec.Revocable || spec.Resources.Revocable().Scalar("mem") > 0
+	l.Overcommitted = spec.Overcommitted
 	cpus := spec.Resources.Scalar("cpus")
 	l.CPUShares = max(2, uint64(cpus)*1024/1000)
 	if limit, ok := finite(spec.Limits, "cpus"); ok {

@@ -437,9 +437,10 @@ func TestTasksDoNotInheritOOMProtection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, revocable := range []string{"", "cpus", "mem"} {
+	for _, revocable := range []string{"", "cpus", "mem", "overcommitted"} {
 		spec := b.shell("cat /proc/self/oom_score_adj /proc/1/oom_score_adj; exec sleep 1000")
 		spec.Revocable = revocable == "cpus"
+		spec.Overcommitted = revocable == "overcommitted"
 		if revocable == "mem" {
 			spec.Resources = memory
 		}
@@ -448,7 +449,9 @@ func TestTasksDoNotInheritOOMProtection(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := max(own, 0)
-		if revocable != "" {
+		if spec.Overcommitted {
+			want = max(own, 500)
+		} else if revocable != "" {
 			want = 1000
 		}
 		if got := oomScore(t, strconv.Itoa(status.PID)); got != want {

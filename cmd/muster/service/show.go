@@ -97,8 +97,8 @@ func showCommand() *cobra.Command {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", a.Assessment.Details()}, {"condition", string(a.Assessment.Condition)},
 				{"dns", dnsNames(a, at)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
-				{"versions", known.summary()},
-			}, modeRows(a), usageRows(a, shown.Usage), contentionRows(c, nodes, a.ID),
+			}, limitRows(a.App, fetchQuota(c, nodes, a.App)), [][]string{{"versions", known.summary()}},
+				modeRows(a), usageRows(a, shown.Usage), contentionRows(c, nodes, a.ID),
 				networkRows(a, at), movedTagRows(a), offlineRows(a), moveRows(moves, backups)))
 			out.Line("")
 			printTasks(out, *a.Tasks, known)

@@ -68,3 +68,21 @@ func TestShowNamesThePortsThatAreOpenOnNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestShowPrintsTheLimitsOfNewInstances(t *testing.T) {
+	for id, want := range map[string]string{
+		"/web": "limits cpus:2 mem:unlimited versions", "/shop/web": "limits cpus:2 mem:1024 (with the defaults",
+	} {
+		out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/muster/v1/groups" {
+				fmt.Fprint(w, `[{"id": "/shop", "quota": {"mem": 4096}}]`)
+				return
+			}
+			fmt.Fprintf(w, `{"app": {"id": %q, "tasks": [], "assessment": {}, "mem": 64,
+				"resourceLimits": {"cpus": 2, "mem": "unlimited"}}}`, id)
+		}, "", "show", id)
+		if err != nil || !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+			t.Errorf("%s: got %v, want %q:\n%s", id, err, want, out)
+		}
+	}
+}

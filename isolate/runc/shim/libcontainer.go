@@ -36,7 +36,7 @@ func config(task *state.Task, root string) *configs.Config {
 		ReadonlyPaths:   readonlyPaths,
 		Cgroups:         cgroup(task),
 		Mounts:          mounts(task, root),
-		OomScoreAdj:     oomScore(task.Limits.Lent),
+		OomScoreAdj:     oomScore(task.Limits),
 	}
 	if task.Limits.CPUIdle {
 		c.IOPriority = &configs.IOPriority{Class: "IOPRIO_CLASS_IDLE"}
@@ -48,13 +48,15 @@ func config(task *state.Task, root string) *configs.Config {
 }
 
 // oomScore returns the container's oom_score_adj. Tasks must not inherit the daemon's OOM protection from this process,
-// and revocable tasks are killed first. The result is never below this process's own score, because lowering it
-// requires a privilege.
+// and revocable tasks are killed first, followed by overcommitted ones. The result is never below this process's own
+// score, because lowering it requires a privilege.
 // Linux: fs/proc/base.c, __set_oom_adj.
-func oomScore(revocable bool) *int {
+func oomScore(limits state.Limits) *int {
 	score := 0
-	if revocable {
+	if limits.Lent {
 		score = 1000
+	} else if limits.Overcommitted {
+		score = 500
 	}
 	if text, err := os.ReadFile("/proc/self/oom_score_adj"); err == nil {
 		if own, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {

@@ -156,6 +156,8 @@ type Limits struct {
 	Pids      int64
 	CPUs      string // CPUs to run on, such as "0,1,8"; "" inherits the parent cgroup's
 	Mems      string // NUMA nodes to allocate memory from, in the same format as CPUs
+
+	Overcommitted bool `json:",omitempty"` // the container is OOM-killed after the revocable ones, and before the others
 }
 
 // StartRecord is the record of a container whose command is about to run.

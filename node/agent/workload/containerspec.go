@@ -34,6 +34,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 
 		SecretGrants:  t.Launch.GetSecretGrants(),
 		WritableLayer: t.WritableLayer(),
+		Overcommitted: tasklabel.Value(info.GetLabels(), tasklabel.Overcommitted) == "true",
 	}
 	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for, or raise their limits
 		s.ImagePins = tasklabel.ImagePinsOf(info.GetLabels())

@@ -178,6 +178,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 			return false
 		}
 		instance := r.newInstance(number, s.driver.UUID(), offer.Node.Agent)
+		instance.Quota = s.quotaOf(r)
 		if r.template.def.defaultsToBatch() {
 			instance.Labels[tasklabel.CPUClass] = tasklabel.BatchClass
 		}

@@ -33,6 +33,14 @@ func (r *run) quotaCost(tasks int) tenant.Amounts {
 	return r.template.cost.Times(tasks)
 }
 
+// quotaOf returns the quota that selects the default limits of a run's tasks, or nil.
+func (s *Scheduler) quotaOf(r *run) tenant.Quota {
+	if r.isRevocable() {
+		return nil
+	}
+	return s.policy.QuotasOf(tenant.PathOfJob(r.Job)).Lowest()
+}
+
 // loadUsage enters all stored runs in the ledger.
 func (s *Scheduler) loadUsage() {
 	usage := map[tenant.Account]tenant.Amounts{}
@@ -49,7 +57,7 @@ func (s *Scheduler) recordUsage(r *run) {
 }
 
 // chargeQuota pays for more tasks of a waiting run. If the group's quota does not allow them, it records the reason.
-// A job without limits predates the quota or is an admin's. It counts with its requests, which are never zero.
+// A job without limits counts with its requests, which are never zero.
 // Unless ahead is nil, enough must remain for the next tasks of that run.
 func (s *Scheduler) chargeQuota(r *run, tasks int, ahead *run) bool {
 	account := r.quotaAccount()

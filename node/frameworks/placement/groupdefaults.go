@@ -3,7 +3,6 @@ package placement
 import (
 	"fmt"
 	"maps"
-	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,19 +13,13 @@ import (
 	"muster/offers/tenant"
 )
 
-// A limit counts toward the quota in full, so the default leaves capacity for other containers and for updates.
-const (
-	containersPerQuota = 10
-	maxDefaultCPULimit = 0.5
-	maxDefaultMemLimit = 1024 // MiB
-)
-
 // GroupDefaults completes a new definition with what its group may use. The APIs of services and jobs apply it before
 // CheckConfined, so it grants nothing.
 type GroupDefaults struct {
 	Policy   Policy
 	Home     definition.Home // of the caller
 	Path     string          // of the service or job
+	Job      bool
 	Previous *definition.App // the definition that is replaced, or nil
 }
 
@@ -42,8 +35,8 @@ func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []s
 	}
 
 	if a.Pod != nil {
-		next.Pod, warnings = d.completePod(a)
-		return &next, append(warnings, d.imageWarnings(&next)...)
+		next.Pod = d.completePod(a)
+		return &next, append(d.limitWarnings(a), d.imageWarnings(&next)...)
 	}
 
 	if a.Image() != "" {
@@ -57,11 +50,10 @@ func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []s
 	for n, step := range next.InitSteps {
 		next.InitSteps[n].Image = d.expandImage(step.Image)
 	}
-	next.ResourceLimits, warnings = d.limits(a, containerResources(a)[0])
-	return &next, append(warnings, d.imageWarnings(&next)...)
+	return &next, append(d.limitWarnings(a), d.imageWarnings(&next)...)
 }
 
-func (d GroupDefaults) completePod(a *definition.App) (_ *definition.Pod, warnings []string) {
+func (d GroupDefaults) completePod(a *definition.App) *definition.Pod {
 	pod := *a.Pod
 	pod.Containers = slices.Clone(pod.Containers)
 	for n := range pod.Containers {
@@ -72,12 +64,8 @@ func (d GroupDefaults) completePod(a *definition.App) (_ *definition.Pod, warnin
 		} else if c.User == "" && a.User == "" {
 			c.User = d.userWithoutImage()
 		}
-
-		var more []string
-		c.ResourceLimits, more = d.limits(a, *c)
-		warnings = append(warnings, more...)
 	}
-	return &pod, warnings
+	return &pod
 }
 
 // expandSources leaves the sources that the previous definition has, because an admin's are relative to the root.
@@ -135,34 +123,43 @@ func (d GroupDefaults) userWithoutImage() string {
 	return acl.UnprivilegedUser
 }
 
-// limits returns the limits of one of a definition's containers, with a number for each resource that has a quota.
-func (d GroupDefaults) limits(a *definition.App, c definition.PodContainer) (_ *definition.Limits, warnings []string) {
-	exempt := d.Home == "" && a.Revocable // an admin's revocable job needs no limit
-	if c.ResourceLimits == nil || exempt {
-		return c.ResourceLimits, nil
+// limitWarnings names the default limits that are new to a definition's containers.
+func (d GroupDefaults) limitWarnings(a *definition.App) (warnings []string) {
+	if d.Job && a.Revocable { // it uses no quota
+		return nil
 	}
 
-	lowest := d.Policy.QuotasOf(d.Path).Lowest()
-	limits := *c.ResourceLimits
+	quota := d.Policy.QuotasOf(d.Path).Lowest()
+	for _, c := range Containers(a) {
+		limits := LimitsUnder(quota, c.Resources, c.ResourceLimits)
+		if limits == nil || d.hadLimitsWithin(quota, c.Name, *limits) {
+			continue
+		}
+		if chosen := describeDefaults(*c.ResourceLimits, *limits); chosen != "" {
+			warnings = append(warnings, fmt.Sprintf("%s is limited to %s, because its group has a quota: to change "+
+				"that, set resourceLimits, or cpus and mem_limit in Compose", d.Path, chosen))
+		}
+	}
+	return warnings
+}
+
+// describeDefaults lists the limits in a result of LimitsUnder that the definition lacks.
+func describeDefaults(defined, launched definition.Limits) string {
 	var chosen []string
-	if quota, ok := lowest["cpus"]; ok && isUnlimited(limits.CPUs) {
-		cpus := max(c.Resources.CPUs, min(units(milli(quota)/containersPerQuota), maxDefaultCPULimit))
-		limits.CPUs = new(definition.Limit(cpus))
-		chosen = append(chosen, fmt.Sprintf("%g CPUs", cpus))
+	if launched.CPUs != defined.CPUs {
+		chosen = append(chosen, fmt.Sprintf("%g CPUs", *launched.CPUs))
 	}
-	if quota, ok := lowest["mem"]; ok && isUnlimited(limits.Mem) {
-		mem := max(c.Resources.Mem, min(math.Floor(quota/containersPerQuota), maxDefaultMemLimit))
-		limits.Mem = new(definition.Limit(mem))
-		chosen = append(chosen, fmt.Sprintf("%g MiB of memory", mem))
+	if launched.Mem != defined.Mem {
+		chosen = append(chosen, fmt.Sprintf("%g MiB of memory", *launched.Mem))
 	}
+	return strings.Join(chosen, " and ")
+}
 
-	unchanged := d.Previous != nil && slices.ContainsFunc(containerResources(d.Previous),
-		func(old definition.PodContainer) bool {
-			return old.Name == c.Name && reflect.DeepEqual(old.ResourceLimits, &limits)
-		})
-	if chosen == nil || unchanged {
-		return &limits, nil
-	}
-	return &limits, []string{fmt.Sprintf("%s is limited to %s, because its group has a quota: to change that, set "+
-		"resourceLimits, or cpus and mem_limit in Compose", d.Path, strings.Join(chosen, " and "))}
+// hadLimitsWithin reports whether the previous definition has a container, and limits it at least as much.
+func (d GroupDefaults) hadLimitsWithin(quota tenant.Quota, container string, limits definition.Limits) bool {
+	within := func(old, next *definition.Limit) bool { return old == nil || next == nil || *old <= *next }
+	return d.Previous != nil && slices.ContainsFunc(Containers(d.Previous), func(c definition.PodContainer) bool {
+		old := LimitsUnder(quota, c.Resources, c.ResourceLimits)
+		return c.Name == container && old != nil && within(old.CPUs, limits.CPUs) && within(old.Mem, limits.Mem)
+	})
 }

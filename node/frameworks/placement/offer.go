@@ -13,6 +13,7 @@ import (
 	"muster/offers/core/reclaim"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 // Instance identifies one launch of a definition. The scheduler sets the first group of fields, and Launch sets the
@@ -25,6 +26,7 @@ type Instance struct {
 	Env      map[string]string  // additional variables; those in the definition take precedence
 	Labels   map[string]string  // additional task labels
 	Shrink   map[string]float64 // sizes that volumes may shrink to, in MiB by path
+	Quota    tenant.Quota       // selects the default limits; see LimitsUnder
 
 	Agent   string
 	Host    string

@@ -46,13 +46,13 @@ func memberInfo(a *definition.App, i *Instance, n int, ports []taskPort) *mesos.
 		Name:        &c.Name,
 		TaskId:      &mesos.TaskID{Value: &i.Members[n]},
 		AgentId:     &mesos.AgentID{Value: &i.Agent},
-		Limits:      limits(c.ResourceLimits),
 		Labels:      taskLabels(a, c.Labels, i),
 		Command:     &mesos.CommandInfo{Shell: proto.Bool(false)},
 		Container:   memberContainer(a, c),
 		HealthCheck: memberHealthCheck(c.HealthCheck, ports),
 		Check:       memberCheck(c.Check, ports),
 	}
+	setLimits(t, i.Quota, c)
 	setStartIntervals(t.HealthCheck)
 	setPublicHost(a, t)
 	if c.Exec != nil {

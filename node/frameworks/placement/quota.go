@@ -11,7 +11,7 @@ import (
 )
 
 // QuotaCost returns what one instance counts towards a group's quota: the larger of each request and its limit, and
-// the persistent volumes. Revocable resources count like others.
+// the persistent volumes. Revocable resources count like others. A default limit does not count; see LimitsUnder.
 func QuotaCost(a *definition.App) (cost tenant.Amounts) {
 	for n, need := range needs(a, false) {
 		cost[n] = need.milli
@@ -19,7 +19,7 @@ func QuotaCost(a *definition.App) (cost tenant.Amounts) {
 	for _, v := range persistent(a) {
 		cost = cost.Add(tenant.NewAmounts(0, 0, v.Size, 0))
 	}
-	for _, c := range containerResources(a) {
+	for _, c := range Containers(a) {
 		limits := cmp.Or(c.ResourceLimits, &definition.Limits{})
 		cost = cost.Add(tenant.NewAmounts(burst(c.Resources.CPUs, limits.CPUs), burst(c.Resources.Mem, limits.Mem), 0, 0))
 	}
@@ -34,36 +34,35 @@ func burst(request float64, limit *definition.Limit) float64 {
 	return max(0, float64(*limit)-request)
 }
 
-// containerResources returns the requests and limits of each container of an app or pod.
-func containerResources(a *definition.App) []definition.PodContainer {
+// Containers returns the requests and limits of each container of an app or pod.
+func Containers(a *definition.App) []definition.PodContainer {
 	if a.Pod != nil {
 		return a.Pod.Containers
 	}
 	return []definition.PodContainer{{Resources: definition.Amounts{CPUs: a.CPUs, Mem: a.Mem}, ResourceLimits: a.ResourceLimits}}
 }
 
-// checkBounded returns an error if a definition has no limit for CPUs or memory although the group's quota has one.
+// checkBounded returns an error if a definition requests no CPUs or memory although the group's quota limits them. Its
+// tasks would have no limit, and would use none of the quota.
 func checkBounded(quotas tenant.Quotas, a *definition.App) error {
 	var fields []string
 	var group string
-	check := func(name string, request float64, limit *definition.Limit) {
+	check := func(name string, request float64) {
 		limiting, inQuota := quotas.Limiting(name)
-		unbounded := isUnlimited(limit) || milli(request+burst(request, limit)) == 0
-		if field := "resourceLimits." + name; inQuota && unbounded && !slices.Contains(fields, field) {
-			fields = append(fields, field)
+		if inQuota && milli(request) == 0 && !slices.Contains(fields, name) {
+			fields = append(fields, name)
 			group = limiting.ID
 		}
 	}
-	for _, c := range containerResources(a) {
-		l := cmp.Or(c.ResourceLimits, &definition.Limits{})
-		check("cpus", c.Resources.CPUs, l.CPUs)
-		check("mem", c.Resources.Mem, l.Mem)
+	for _, c := range Containers(a) {
+		check("cpus", c.Resources.CPUs)
+		check("mem", c.Resources.Mem)
 	}
 
 	if fields == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: no limit, although group %s has a quota (set a number; in Compose, deploy.resources.limits)",
+	return fmt.Errorf("%s: no limit, although group %s has a quota (set a number above 0)",
 		strings.Join(fields, " and "), group)
 }
 

@@ -13,6 +13,7 @@ import (
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 // taskName converts a service ID to a host name by reversing its segments: /shop/api becomes api.shop.
@@ -30,7 +31,6 @@ func taskInfo(a *definition.App, i *Instance, uses resource.Set) *mesos.TaskInfo
 		TaskId:      &mesos.TaskID{Value: &i.Task},
 		AgentId:     &mesos.AgentID{Value: &i.Agent},
 		Resources:   uses.Proto(),
-		Limits:      limits(a.ResourceLimits),
 		Labels:      taskLabels(a, a.Labels, i),
 		Command:     command(a),
 		Container:   container(a, i, ports),
@@ -40,6 +40,7 @@ func taskInfo(a *definition.App, i *Instance, uses resource.Set) *mesos.TaskInfo
 		Discovery:   discovery(a, ports),
 		InitSteps:   initSteps(a),
 	}
+	setLimits(t, i.Quota, Containers(a)[0])
 	t.Command.Environment = environment(a, i, ports)
 	setStartIntervals(t.HealthCheck)
 	setPublicHost(a, t)
@@ -61,6 +62,15 @@ func killPolicy(gracePeriod *float64, shutdownDelay float64) *mesos.KillPolicy {
 		p.ShutdownDelay = duration(shutdownDelay)
 	}
 	return p
+}
+
+// setLimits sets the limits of a task that already has its labels.
+func setLimits(t *mesos.TaskInfo, quota tenant.Quota, c definition.PodContainer) {
+	t.Limits = limits(LimitsUnder(quota, c.Resources, c.ResourceLimits))
+	if isOvercommitted(quota, c) {
+		label := &mesos.Label{Key: new(tasklabel.Overcommitted), Value: new("true")}
+		t.Labels = &mesos.Labels{Labels: append(t.Labels.GetLabels(), label)}
+	}
 }
 
 func limits(l *definition.Limits) map[string]*mesos.Value_Scalar {
@@ -152,6 +162,7 @@ func taskLabels(a *definition.App, own map[string]string, i *Instance) *mesos.La
 	all := withCPUClass(own, a.CPUClass)
 	delete(all, tasklabel.ImageDigests)
 	delete(all, tasklabel.WritableLayer)
+	delete(all, tasklabel.Overcommitted)
 	maps.Copy(all, i.Labels)
 	if delete(all, pool.Label); len(a.Pools) > 0 {
 		all[pool.Label] = pool.Selector(a.Pools).String()

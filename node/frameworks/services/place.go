@@ -309,6 +309,7 @@ func (p placer) nextLaunch(a *definition.App, index int, previous *Instance) *pl
 	} else {
 		launch = placement.NewInstance(a, placement.InstanceID(a.ID, p.driver.UUID()), 1)
 	}
+	launch.Quota = p.policy.QuotasOf(a.ID).Lowest()
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
 	if a.IsResident() {

@@ -167,7 +167,7 @@ func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 	}
 	for id, next := range c {
 		if next != nil {
-			c[id] = s.withVersion(s.App(id), withManagedCount(s.App(id), next), version)
+			c[id] = s.withVersion(s.App(id), withManagedCount(s.App(id), s.keepDerivedLimits(next)), version)
 		}
 	}
 	return c, nil

@@ -83,7 +83,6 @@ func TestQuotaCountsLimits(t *testing.T) {
 	w := newQuotaWorld(t)
 	w.quota["cpus"] = 5
 	w.expect(2, 4, `run :: {"id":"/shop/a","cmd":"x","instances":9,"cpus":0.1,"resourceLimits":{"cpus":2}}`)
-	w.expect(2, 4, `run :: {"id":"/shop/b","cmd":"x","cpus":0.1,"resourceLimits":{"cpus":"unlimited"}}`)
 	w.expect(2, 4, `run :: {"id":"/shop/c","cmd":"x","cpus":0}`)
 }
 

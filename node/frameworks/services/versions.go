@@ -34,6 +34,8 @@ type mark struct {
 	PulledUntil map[string]string `json:"pulledUntil,omitempty"`
 	// Abandoned means that another configuration replaced this version before it had passed all of its waves.
 	Abandoned bool `json:"abandoned,omitempty"`
+	// OwnLimits means that the definition has limits, and that its author has chosen them; see derivedlimits.go.
+	OwnLimits bool `json:"ownLimits,omitempty" since:"8,optional"`
 }
 
 // versionRecord is a stored version.
@@ -113,8 +115,9 @@ func (sv *Service) storeVersion(images imageChoice) {
 	if n := sv.firstVersionOf(sv.App); n >= 0 {
 		images = sv.marks[n].imageChoice
 	}
+	ownLimits := hasLimits(sv.App) && !sv.mayHaveDerivedLimits(sv.App)
 	sv.versions = append(sv.versions, sv.App)
-	sv.marks = append(sv.marks, mark{Number: sv.versionNumber() + 1, imageChoice: images})
+	sv.marks = append(sv.marks, mark{Number: sv.versionNumber() + 1, imageChoice: images, OwnLimits: ownLimits})
 	sv.writeVersion(len(sv.versions) - 1)
 	for len(sv.versions) > maxVersions {
 		sv.write(versionKey(sv.versions[0]), nil)

@@ -13,6 +13,7 @@ import (
 func (r *request) applyGroupDefaults(job *jobs.Job) error {
 	defaults := placement.GroupDefaults{
 		Policy: r.scheduler.Policy(), Home: definition.Home(r.grant().Group), Path: tenant.PathOfJob(job.ID),
+		Job: true,
 	}
 	old := r.scheduler.Definition(job.ID)
 	if old != nil {
@@ -33,7 +34,6 @@ func (r *request) applyGroupDefaults(job *jobs.Job) error {
 	r.warnings = append(r.warnings, warnings...)
 
 	run.User = a.User
-	run.ResourceLimits = a.ResourceLimits
 	run.Secrets, run.Configs = a.Secrets, a.Configs
 	if run.Backup != nil && a.Backup != nil {
 		run.Backup.Secret, run.Backup.KeySecret = a.Backup.Secret, a.Backup.KeySecret

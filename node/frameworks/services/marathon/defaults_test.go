@@ -41,8 +41,7 @@ func TestDeployerGetsTheDefaultsOfItsGroup(t *testing.T) {
 	}{
 		{"web:1", "", 200, `"shop/web:1"`},
 		{"redis:7", "", 200, `"redis:7"`}, // shop/redis:7 was pushed under its full name
-		{"x", unlimited, 200, `"resourceLimits":{"cpus":0.2,"mem":1024}`},
-		{"x", unlimited + `,"mem":2000`, 200, `"resourceLimits":{"cpus":0.2,"mem":2000}`},
+		{"x", unlimited, 200, unlimited},  // the tasks get the default limits
 		{"x", port + `,"requirePorts":true`, 200, `"containerPort":80`},
 		{"x", port + `,"requirePorts":true`, 200, `"PORT_HTTP":"80"`},
 		{"x", port, 403, "the host network"},
@@ -77,6 +76,17 @@ func TestWarningNamesTheImagePushedUnderItsFullName(t *testing.T) {
 		warnings := strings.Join(response.Header().Values("Warning"), "\n")
 		if strings.Contains(warnings, "your group's shop/") != want {
 			t.Errorf("%s: got the warnings %q, want one about the image: %t", image, warnings, want)
+		}
+	}
+}
+
+func TestDefaultLimitsAreAnnouncedOnce(t *testing.T) {
+	api := teamAPI(t)
+	file := "[" + teamApp("a", "x", `,"resourceLimits":{"cpus":"unlimited","mem":"unlimited"}`) + "]"
+	for _, want := range []bool{true, false} {
+		warnings := strings.Join(send(api, deployFiles, file).Header().Values("Warning"), "\n")
+		if strings.Contains(warnings, "limited to 0.5 CPUs and 1024 MiB") != want {
+			t.Errorf("got the warnings %q, want one about the limits: %t", warnings, want)
 		}
 	}
 }
