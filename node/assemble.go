@@ -219,6 +219,9 @@ func (n *Node) assembleApplications() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		FetchMap:   n.network.Fetch,
 		MayInspect: func(group, name string) bool { return n.network.Tenants().Rules(group, "").AllowsImage(name) },
+		Directory: func(ctx context.Context) tenant.Directory {
+			return n.services.Groups.FetchDirectory(ctx, n.network.Tenants())
+		},
 		RecordPull: func(ctx context.Context, name, peer string) error { return n.services.RecordPull(ctx, name, peer) },
 		ObsoleteLayers: func(ctx context.Context, ids []string) ([]string, error) {
 			return n.services.ObsoleteLayers(ctx, ids)

@@ -23,6 +23,7 @@ import (
 	"muster/node/peers"
 	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 	"muster/p2p"
 	"muster/p2p/host"
 )
@@ -93,6 +94,8 @@ type Config struct {
 	Egress func(service string) *egress.Policy
 	// MayInspect is like Tenants.MayUseImage, but works on every node.
 	MayInspect func(group, name string) bool
+	// Directory returns the tenants on any node. It may send a request to the leader.
+	Directory func(context.Context) tenant.Directory
 	// HasTenants is closed once a deployer is limited to a group.
 	HasTenants <-chan struct{}
 

@@ -1,10 +1,12 @@
 package images
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -190,7 +192,7 @@ func (f *Feature) authorizeInspect(_ *http.Request, principal string) error {
 
 // authorizeName checks that a principal may push or delete the image in the query parameter "name", if there is one.
 // A pushed image takes precedence over the image registries. Therefore a deployer that is limited to the group /shop
-// may use only names that begin with "shop/".
+// may use only names that begin with "shop/". That of the project /shop/prod may also use those directly below "shop/".
 func (f *Feature) authorizeName(r *http.Request, principal string) error {
 	g, _ := f.cfg.ACLs.Grant(principal)
 	if name, err := format.PushedName(r.URL.Query().Get("name")); g.Role != acl.Deployer || err == nil && isRelease(name) {
@@ -206,9 +208,18 @@ func (f *Feature) authorizeName(r *http.Request, principal string) error {
 	}
 	// A first element that looks like a host name selects an image registry, and "library" holds the official images.
 	repository, onHub := strings.CutPrefix(name, "index.docker.io")
-	if !onHub || !g.Covers(repository) || strings.HasPrefix(repository, "/library/") {
+	if !onHub || strings.HasPrefix(repository, "/library/") || !f.mayPush(r.Context(), g, repository) {
 		return fmt.Errorf("user '%s' is limited to group %s, so the image name %.200q must begin with %q",
 			principal, g.Group, text, g.Group[1:]+"/")
 	}
 	return nil
+}
+
+// mayPush reports whether a name such as /shop/web:1 belongs to a deployer's group, or to the team of its project.
+func (f *Feature) mayPush(ctx context.Context, g acl.Grant, name string) bool {
+	if g.Covers(name) {
+		return true
+	}
+	belowParent := path.Dir(name) == path.Dir(g.Group) && path.Dir(name) != "/" // saves a request for other names
+	return belowParent && f.cfg.Directory(ctx).Rules(g.Group, "").IsTeamName(name)
 }

@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -57,7 +58,16 @@ func (d Directory) Rules(group, member string) Rules {
 	return Rules{
 		Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools,
 		Quota: d.Settings.QuotasOf(member).Lowest(), Tenants: d.Tenants, Pushed: d.Pushed,
+		Team: d.TeamOfProject(group),
 	}
+}
+
+// TeamOfProject returns the parent of a group that has the setting Project, or "".
+func (d Directory) TeamOfProject(group string) string {
+	if !d.Settings[group].Project || d.Owner(group) == "" {
+		return ""
+	}
+	return path.Dir(group)
 }
 
 // DefaultsToBridge reports whether a definition that names no network gets the bridge network. A service or job that
@@ -76,7 +86,8 @@ func (d Directory) DefaultsToBridge(member string, exists, onHostNetwork bool) b
 // Rules say what the tasks of a user who is limited to a group may use.
 type Rules struct {
 	Group      string
-	Restricted bool // only the allowances in Allow apply, instead of all
+	Team       string // see Directory.TeamOfProject
+	Restricted bool   // only the allowances in Allow apply, instead of all
 	Allow      []Allowance
 	Pools      pool.Selector
 	Quota      Quota
@@ -102,6 +113,26 @@ func (r *Review) DenyIf(denied bool, format string, args ...any) {
 // CheckName denies a name that is outside the group.
 func (r *Review) CheckName(field, name string) {
 	r.DenyIf(!ContainsName(r.Group, name), "%s: %.80q, which is outside the group", field, name)
+}
+
+// IsTeamName reports whether the group is a project, and a name is directly below its team. The name need not be valid.
+func (r Rules) IsTeamName(name string) bool {
+	return r.Team != "" && ContainsName(r.Team, name) && !strings.Contains(name[len(r.Team)+1:], "/")
+}
+
+// CheckItem denies a secret or config that belongs neither to the group nor to its team. inCluster is false for a name
+// that may select a file in a node's secret_dir. Such a file has no scope, so a team does not share it.
+func (r *Review) CheckItem(field, name string, inCluster bool) {
+	parent := path.Dir(r.Group)
+	switch {
+	case r.IsTeamName(name):
+		r.DenyIf(!inCluster, "%s: %.80q, which the cluster does not store", field, name)
+	case parent != "/" && path.Dir(name) == parent:
+		r.DenyIf(true, "%s: %.80q, which is outside the group (ask a deployer of %s for `muster group set %s --project`)",
+			field, name, parent, r.Group)
+	default:
+		r.CheckName(field, name)
+	}
 }
 
 // ContainsName is like Contains, for a name that has not been validated and may lead out of the group.

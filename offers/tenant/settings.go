@@ -43,6 +43,10 @@ type Settings struct {
 	// Nested marks the settings of a subgroup that only add a quota or isolation to those of the enclosing groups. The
 	// deployers of an enclosing group may change them.
 	Nested bool `json:"nested,omitempty" since:"8"`
+
+	// Project lets the deployers of this group use the secrets and configs directly below its parent, as far as their
+	// scopes allow, and push images there. The parent must belong to a tenant.
+	Project bool `json:"project,omitempty" since:"8"`
 }
 
 // Allowance lifts one restriction of a group.

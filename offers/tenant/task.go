@@ -114,8 +114,9 @@ func (r *Review) checkSecret(s *mesos.Secret) {
 	name, _, _ = strings.Cut(name, "?")
 	if !inCluster || kind != "secret" && kind != "config" {
 		kind, name = "secret", reference.GetName()
+		inCluster = false
 	}
-	r.CheckName(kind+"s", "/"+strings.TrimSuffix(name+"/"+reference.GetKey(), "/"))
+	r.CheckItem(kind+"s", "/"+strings.TrimSuffix(name+"/"+reference.GetKey(), "/"), inCluster)
 }
 
 func (r *Review) checkContainer(c *mesos.ContainerInfo) {

@@ -33,6 +33,8 @@ import (
 type projectFiles struct {
 	files, envFiles, profiles []string
 	name, dir                 string
+
+	isUsersGroup bool // the user is limited to the selected project; set by qualify
 }
 
 func (p *projectFiles) addFlags(c *cobra.Command) {
@@ -95,6 +97,7 @@ func (p *projectFiles) loadForCluster(c *cobra.Command, nodes *client.Client, na
 		return in, err
 	}
 	in.Parent = path.Dir("/" + project)
+	in.ParentIsHidden = p.isUsersGroup && in.Parent != "/"
 
 	images, err := imageclient.FetchNames(c.Context(), nodes)
 	in.ExpandImage = images.Expand

@@ -25,7 +25,7 @@ func (p *projectFiles) splitName() (parent, name string) {
 }
 
 // qualify returns the name of a project in the cluster, such as team-a/blog. Unless the command line names a group, the
-// projects of a user who is limited to a group are below that group.
+// projects of a user who is limited to a group are below that group, or are that group itself.
 func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name string) (string, error) {
 	var who users.Identity
 	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil {
@@ -33,19 +33,52 @@ func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name s
 	}
 	parent, _ := p.splitName()
 	project := translate.QualifiedName(parent, name)
-	switch {
-	case who.Group == "" || tenant.Contains(who.Group, translate.Group(project)+"/"):
-		return project, nil
-	case parent == "":
-		return translate.QualifiedName(who.Group, name), nil
+	if who.Group != "" && !tenant.Contains(who.Group, translate.Group(project)+"/") {
+		if parent != "" {
+			return "", fmt.Errorf("permission denied: the project %s is outside your group %s", project, who.Group)
+		}
+		var err error
+		if project, err = qualifyInGroup(ctx, nodes, who.Group, name); err != nil {
+			return "", err
+		}
 	}
-	return "", fmt.Errorf("permission denied: the project %s is outside your group %s", project, who.Group)
+	p.isUsersGroup = translate.Group(project) == who.Group
+	return project, nil
+}
+
+// qualifyInGroup returns the project that a name without a group selects for a user who is limited to one. A subgroup
+// such as /shop/prod may be a team with several projects, or one project of the team /shop.
+func qualifyInGroup(ctx context.Context, nodes *client.Client, group, name string) (string, error) {
+	below, sibling := translate.QualifiedName(group, name), translate.QualifiedName(path.Dir(group), name)
+	if path.Dir(group) == "/" {
+		return below, nil
+	}
+
+	var list struct{ Apps []struct{ ID string } }
+	if err := nodes.GetJSON(ctx, "/v2/apps?label="+translate.ProjectLabel, &list); err != nil {
+		return "", err
+	}
+	deployed := map[string]bool{}
+	for _, a := range list.Apps {
+		deployed[path.Dir(a.ID)] = true
+	}
+
+	switch {
+	case deployed[translate.Group(below)]:
+		return below, nil
+	case translate.Group(sibling) == group:
+		return sibling, nil
+	case deployed[group]: // the user probably means another project of the team, and would get a second copy
+		return "", fmt.Errorf("permission denied: you are limited to the project %s, so you cannot use %s: "+
+			"for a project inside yours, use `--project-name %s`", group[1:], sibling, below)
+	}
+	return below, nil
 }
 
 // checkMissing fails if a name that selects no project may refer to one outside the user's group, which is invisible.
 func (p *projectFiles) checkMissing(project string) error {
 	parent, name := path.Split(project)
-	if parent == "" || strings.Contains(p.name, "/") {
+	if parent == "" || p.isUsersGroup || strings.Contains(p.name, "/") {
 		return nil
 	}
 	return fmt.Errorf("your group has no project %s, and you have no permission for projects outside /%s: "+

@@ -10,7 +10,7 @@ import (
 type groupStore struct{ *recordStore[tenant.Settings] }
 
 func (s *session) groupKind() kind {
-	schema := stringsExcept("quota", "isolated", "weight", "nested")
+	schema := stringsExcept("quota", "isolated", "weight", "nested", "project")
 	records := &recordStore[tenant.Settings]{
 		session: s, path: tenant.Path, schema: schema, idOf: func(g tenant.Settings) string { return g.ID },
 	}

@@ -175,7 +175,7 @@ func removalEffects(c *cobra.Command, nodes *client.Client, names []string) (eff
 
 // removeAll continues after a failure, and returns all errors.
 func removeAll(c *cobra.Command, nodes *client.Client, names []string) (failures error) {
-	home, err := cli.Home(c.Context(), nodes)
+	home, err := imageclient.Home(c.Context(), nodes)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func expireCommand() *cobra.Command {
 			if strings.LastIndex(args[0], ":") > strings.LastIndex(args[0], "/") {
 				return fmt.Errorf("%q has a tag: name only its repository, or use `muster image rm IMAGE`", args[0])
 			}
-			home, err := cli.Home(c.Context(), nodes)
+			home, err := imageclient.Home(c.Context(), nodes)
 			if err != nil {
 				return err
 			}

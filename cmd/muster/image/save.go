@@ -20,7 +20,7 @@ import (
 func saveCommand() *cobra.Command {
 	c := cli.Command("save IMAGE FILE", "Save a pushed image to an archive", cli.ExactArgs("IMAGE", "FILE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			home, err := cli.Home(c.Context(), nodes)
+			home, err := imageclient.Home(c.Context(), nodes)
 			if err != nil {
 				return err
 			}

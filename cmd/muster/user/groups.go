@@ -58,6 +58,7 @@ type groupFlags struct {
 	pools, allow, egress []string
 	isolated             string
 	weight               float64
+	project              bool
 }
 
 // apply changes the settings whose flags were given.
@@ -77,6 +78,9 @@ func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (
 	}
 	if changed("weight") {
 		s.Weight = &f.weight
+	}
+	if changed("project") {
+		s.Project = f.project
 	}
 	if changed("pools") {
 		s.Pools = f.pools
@@ -139,9 +143,11 @@ The quota covers the services, pods and jobs of the group and its subgroups. The
 settings must use images and the bridge network, unless --allow permits more. No task is stopped or restarted.
 
 A subgroup can have its own quota and isolation, within those of its parents. The deployers of a group may
-set these for its subgroups.`
+set these for its subgroups. With --project, a deployer that is limited to the subgroup can use the parent's
+secrets and configs within their scopes, and push the parent's images.`
 	c.Example = `  muster group set /shop --cpus 8 --mem 16384 --isolated
   muster group set /shop/production --isolated
+  muster group set /shop/production --project
   muster group set /lab --weight 2
   muster group set /shop --egress internet:443,10.1.2.3:5432
   muster group set /tools --cpus unlimited --allow host-network`
@@ -153,6 +159,7 @@ set these for its subgroups.`
 	c.Flags().StringVar(&flags.isolated, "isolated", "",
 		"block connections from other groups: true, false, or default to isolate a group with a deployer")
 	c.Flags().Lookup("isolated").NoOptDefVal = "true"
+	c.Flags().BoolVar(&flags.project, "project", false, "share the parent's secrets, configs and image names")
 	c.Flags().StringSliceVar(&flags.egress, "egress", nil,
 		"the destinations outside the cluster that tasks may reach, as NETWORK[:PORTS[/udp]], or all or none")
 	c.Flags().StringSliceVar(&flags.allow, "allow", nil,

@@ -3,6 +3,7 @@ package user
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -53,6 +54,9 @@ func printGroups(out *output.Printer, groups []tenant.Status) {
 	}
 	out.Table(header, rows)
 	for _, g := range groups {
+		if g.Project {
+			out.Line("%s is a project of %s, and shares its secrets, configs and image names", g.ID, path.Dir(g.ID))
+		}
 		if g.LimitsEgress() {
 			out.Line("Egress of %s: %s", g.ID, strings.Join(g.Egress, ","))
 		}

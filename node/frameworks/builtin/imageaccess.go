@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/isolate/image/format"
@@ -27,7 +28,12 @@ func (b *Schedulers) CheckImageChange(ctx context.Context, group, name string) e
 		return feature.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
 	policy := b.policy()
+	ofTeam := policy.Directory().Rules(group, "").IsTeamName(strings.TrimPrefix(name, "index.docker.io"))
 	for _, d := range definitions {
+		if ofTeam && !tenant.Contains(group, d.path) && usesImage(d.app, name) {
+			return feature.Errorf(http.StatusForbidden, "you are limited to group %s, and a service or job outside it "+
+				"uses image %s: push another tag", group, name)
+		}
 		if usesImage(d.app, name) && policy.CheckTasksConfined(group, d.path, d.app) != nil {
 			return feature.Errorf(http.StatusForbidden, "you are limited to group %s, and a service or job with access "+
 				"beyond that group uses image %s: push another tag, or ask an admin to change it", group, name)

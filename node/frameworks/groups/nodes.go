@@ -21,7 +21,9 @@ func (f *Feature) serveAllowances(*http.Request) (any, error) {
 	out := tenant.Directory{Settings: tenant.Groups{}, Tenants: d.Tenants}
 	for id, s := range d.Settings {
 		if !s.Nested {
-			out.Settings[id] = tenant.Settings{ID: id, Allow: s.Allow, Pools: s.Pools, Egress: s.Egress}
+			out.Settings[id] = tenant.Settings{ID: id, Allow: s.Allow, Pools: s.Pools, Egress: s.Egress, Project: s.Project}
+		} else if s.Project {
+			out.Settings[id] = tenant.Settings{ID: id, Nested: true, Project: true}
 		}
 	}
 	return out, nil

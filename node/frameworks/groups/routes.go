@@ -60,6 +60,9 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, feature.WithDefaultStatus(err, http.StatusBadRequest)
 	}
+	if err := f.checkProject(s); err != nil {
+		return nil, err
+	}
 	auditSettings(r, s)
 	if s.LimitsEgress() && !f.Directory().Settings[s.ID].LimitsEgress() {
 		if err := f.cfg.RequireBridge(r.Context(), s.ID); err != nil {
@@ -118,6 +121,9 @@ func putOutermost(tx *feature.Tx[tenant.Settings], all tenant.Groups, s tenant.S
 func auditSettings(r *http.Request, s tenant.Settings) {
 	if s.Isolated != nil {
 		feature.ReportChanged(r.Context(), "isolated="+strconv.FormatBool(*s.Isolated))
+	}
+	if s.Project {
+		feature.ReportChanged(r.Context(), "project=true")
 	}
 	if s.Weight != nil {
 		feature.ReportChanged(r.Context(), fmt.Sprint("weight=", *s.Weight))

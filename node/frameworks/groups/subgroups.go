@@ -37,6 +37,9 @@ func (f *Feature) servePutSubgroup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, feature.WithDefaultStatus(err, http.StatusBadRequest)
 	}
+	if err := f.checkProject(s); err != nil {
+		return nil, err
+	}
 	s = s.Normalized()
 	auditSettings(r, s)
 	err = f.table.Update(r.Context(), func(tx *feature.Tx[tenant.Settings]) error {
@@ -62,6 +65,16 @@ func (f *Feature) serveDeleteSubgroup(r *http.Request) (any, error) {
 		tx.Delete(id)
 		return nil
 	})
+}
+
+// checkProject rejects a new project whose parent is no tenant's, because the policy protects only a tenant's images.
+func (f *Feature) checkProject(s tenant.Settings) error {
+	d := f.Directory()
+	if !s.Project || d.Settings[s.ID].Project || d.Owner(s.ID) != "" {
+		return nil
+	}
+	return feature.Errorf(http.StatusBadRequest,
+		"project: %s is not inside a team: give its parent a deployer or settings first", s.ID)
 }
 
 func errNotNested(id string) error {

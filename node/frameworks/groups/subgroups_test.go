@@ -108,3 +108,21 @@ func TestOnlyAdminsAndEnclosingDeployersMayChangeASubgroup(t *testing.T) {
 		}
 	}
 }
+
+func TestProjectNeedsATeamAndIsKnownToAllNodes(t *testing.T) {
+	f := newUpgradedFeature(t)
+	if err := send(f.servePut, "/shop/prod", `{"project":true}`); !strings.Contains(fmt.Sprint(err), "not inside a team") {
+		t.Errorf("without a team: got %v", err)
+	}
+	if err := send(f.servePut, "/shop", `{}`); err != nil {
+		t.Fatal(err)
+	}
+	f.invalidate()
+	if err := send(f.servePutSubgroup, "/shop/prod", `{"project":true}`); err != nil {
+		t.Fatal(err)
+	}
+	f.invalidate()
+	if d, _ := f.serveAllowances(nil); d.(tenant.Directory).TeamOfProject("/shop/prod") != "/shop" {
+		t.Errorf("the nodes get %+v", d)
+	}
+}

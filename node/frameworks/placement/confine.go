@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
+	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/resource"
@@ -89,17 +90,34 @@ func (p Policy) CheckTasksConfined(group, path string, a *definition.App) error 
 func (p Policy) reviewTasks(group, path string, a *definition.App) *tenant.Review {
 	r := &tenant.Review{Rules: p.Directory().Rules(group, path)}
 	reviewFields(r, a)
-	for field, references := range map[string]map[string]definition.Secret{"secrets": a.Secrets, "configs": a.Configs} {
-		for _, name := range slices.Sorted(maps.Keys(references)) { // no task shows an unused entry
-			r.CheckName(field+"."+name+".source", references[name].Source)
-		}
-	}
-	tasks, executor, err := p.sampleTasks(path, *a)
+	sample := *a
+	sample.Secrets = p.reviewItems(r, catalog.Secret, a.Secrets)
+	sample.Configs = p.reviewItems(r, catalog.Config, a.Configs)
+	tasks, executor, err := p.sampleTasks(path, sample)
 	r.DenyIf(err != nil, "this definition: %v", err)
 	for _, t := range tasks {
 		r.CheckTask(t, executor)
 	}
 	return r
+}
+
+// reviewItems checks the sources of secrets or configs, because no task shows an unused entry. It returns a copy in
+// which those of the group's team are resolved, as they will be in a task. ResolveSecrets checks their scopes.
+func (p Policy) reviewItems(
+	r *tenant.Review, kind catalog.Kind, entries map[string]definition.Secret,
+) map[string]definition.Secret {
+	entries = maps.Clone(entries)
+	for name, s := range entries {
+		exists := false
+		if r.IsTeamName(s.Source) {
+			var item catalog.Item
+			item, exists = p.LookupSecret(kind, s.Source)
+			s.Resolved = item.Current
+			entries[name] = s
+		}
+		r.CheckItem(string(kind)+"s."+name+".source", s.Source, exists)
+	}
+	return entries
 }
 
 // sampleTasks builds the tasks of one instance, without resources. The executor is nil except for a pod.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -89,8 +90,13 @@ func (d GroupDefaults) expandSources(a *definition.App, kind catalog.Kind) map[s
 	return entries
 }
 
+// imageHome returns the group in which the caller's short image names resolve.
+func (d GroupDefaults) imageHome() definition.Home {
+	return cmp.Or(definition.Home(d.Policy.Directory().TeamOfProject(string(d.Home))), d.Home)
+}
+
 func (d GroupDefaults) expandImage(name string) string {
-	if full := d.Home.Image(name); full != name && d.Policy.LookupPushed(full).ShortName {
+	if full := d.imageHome().Image(name); full != name && d.Policy.LookupPushed(full).ShortName {
 		return full
 	}
 	return name
@@ -99,7 +105,7 @@ func (d GroupDefaults) expandImage(name string) string {
 // imageWarnings names the group's pushed images that the author of a completed definition may have meant.
 func (d GroupDefaults) imageWarnings(a *definition.App) (warnings []string) {
 	for _, name := range ImagesOf(a) {
-		if full := d.Home.Image(name); full != name && d.Policy.LookupPushed(full).Digest != "" {
+		if full := d.imageHome().Image(name); full != name && d.Policy.LookupPushed(full).Digest != "" {
 			warnings = append(warnings, fmt.Sprintf(
 				"%s: the image %s is not your group's %s: write the full name to use that", d.Path, name, full))
 		}

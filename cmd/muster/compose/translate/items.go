@@ -119,6 +119,9 @@ func (t *translator) externalName(kind catalog.Kind, key, name string) string {
 			return candidate
 		}
 	}
+	if last := candidates[len(candidates)-1]; t.ParentIsHidden && path.Dir(last) == t.Parent {
+		return last // the cluster checks it
+	}
 	t.fail(key+".external", "the cluster has no such %s: create it with `muster %[1]s set %s`", kind, candidates[0])
 	return candidates[0]
 }

@@ -35,6 +35,8 @@ type Input struct {
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
+	// ParentIsHidden means that the user cannot see the items in Parent, although the project may use some.
+	ParentIsHidden bool
 	// InternalNetworks holds the qualified names of the networks that deployed services show to be internal.
 	InternalNetworks map[string]bool
 

@@ -419,3 +419,26 @@ volumes: {ab: {}, own: {}, other: {}}`
 		t.Errorf("want standby copies for a and b only, got:\n%s", got)
 	}
 }
+
+func TestExternalSecretOfAHiddenParentIsLeftToTheCluster(t *testing.T) {
+	for _, hidden := range []bool{false, true} {
+		loaded, err := load("{services: {web: {image: x, secrets: [key]}}, secrets: {key: {external: true}}}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		in := input(loaded)
+		in.Parent, in.ParentIsHidden = "/team", hidden
+		in.Stored = func(catalog.Kind, string) bool { return false }
+		p, err := Translate(in)
+		if (err == nil) != hidden || (hidden && !strings.Contains(describeResult(t, p, err), "/team/key")) {
+			t.Errorf("hidden = %t: got %s", hidden, describeResult(t, p, err))
+		}
+	}
+}
+
+func TestFieldInsideARouteIsSentToTheTopLevel(t *testing.T) {
+	got := describe(t, "services: {web: {image: x, x-muster: {expose: [{host: a.test, allowFrom: [/a]}]}}}", nil)
+	if !strings.Contains(got, "x-muster.allowFrom") {
+		t.Errorf("got %s", got)
+	}
+}
