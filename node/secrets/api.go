@@ -175,7 +175,7 @@ func (a itemAPI) set(r *http.Request, name string) (any, error) {
 	decoder.DisallowUnknownFields()
 	if decoder.Decode(&request) != nil { // the decoder's error could quote the value
 		return nil, fmt.Errorf(`%w: expected JSON such as {"files": [{"data": BASE64}]}, `+
-			"with no fields other than files, version, scope and noRestart", ErrInvalid)
+			"with no fields other than files, version, scope, noRestart and stage", ErrInvalid)
 	}
 	// A service in the scope whose source has this name would switch from secret_dir to the item. The caller must
 	// therefore be allowed to change the services in the scope.

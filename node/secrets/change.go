@@ -49,7 +49,7 @@ func (s *Store) set(
 		return catalog.SetResult{}, err
 	}
 	result := catalog.SetResult{Item: next.Item, Previous: old.Current, Restarts: []string{}, Jobs: []string{}}
-	if !result.Changed() && next.Scope == old.Scope {
+	if !result.Changed() && next.Scope == old.Scope && next.Deferred == old.Deferred {
 		return result, nil
 	}
 	uses, err := s.usesOf(ctx, next.Item, true)
@@ -62,6 +62,9 @@ func (s *Store) set(
 	if err != nil {
 		return catalog.SetResult{}, err
 	}
+	if r.Stage {
+		uses = append(uses, catalog.Use{Versions: []int{old.Current}})
+	}
 	next.prune(uses)
 	if err := s.checkLimits(tx, old, next, r); err != nil {
 		return catalog.SetResult{}, err
@@ -69,8 +72,19 @@ func (s *Store) set(
 	if result.Item = next.Item; dryRun {
 		return result, nil
 	}
-	if err := s.store(ctx, tx, next, r.Files, old.IDs[next.Current] == ""); err != nil {
+	added, isStaged := 0, r.Stage && old.Current != 0
+	if old.IDs[next.Current] == "" {
+		added = next.Current
+	}
+	if isStaged {
+		next.Current = old.Current
+		next.Deferred = old.Deferred
+	}
+	if err := s.store(ctx, tx, next, r.Files, added); err != nil {
 		return catalog.SetResult{}, err
+	}
+	if isStaged {
+		return result, nil
 	}
 	s.cfg.Log.Info(string(kind)+" changed", "name", name, "version", next.Current, "scope", next.Scope.String())
 	// If this fails, the scheduler has stopped. The next one rolls the services when it starts.
@@ -105,6 +119,8 @@ func (s *Store) apply(old record, r catalog.SetRequest) (record, error) {
 	switch {
 	case r.Version != 0 && len(r.Files) > 0:
 		return next, fmt.Errorf("%w: files and version cannot be combined", ErrInvalid)
+	case r.Stage && (len(r.Files) == 0 || r.Scope != nil):
+		return next, fmt.Errorf("%w: stage needs files, and cannot be combined with scope", ErrInvalid)
 	case r.Version != 0:
 		id, err := old.id(r.Version)
 		if err == nil {
@@ -115,28 +131,39 @@ func (s *Store) apply(old record, r catalog.SetRequest) (record, error) {
 		}
 		next.Current = r.Version
 	case len(r.Files) > 0 || r.Scope == nil:
-		if err := s.addVersion(&next, r.Files); err != nil {
+		if err := s.addVersion(&next, r.Files, r.Stage); err != nil {
 			return next, err
 		}
 	}
-	if next.Current != old.Current {
+	if next.Current != old.Current || (r.Version != 0 && !r.NoRestart) {
 		next.Deferred = r.NoRestart
 	}
 	return next, nil
 }
 
-// addVersion makes content the current version of r, unless it already is.
-func (s *Store) addVersion(r *record, content catalog.Content) error {
+// addVersion makes content the current version of r, unless it already is. With reuseNewest, it selects the newest
+// version if that has the content, so that repeating a release changes nothing.
+func (s *Store) addVersion(r *record, content catalog.Content, reuseNewest bool) error {
 	if err := content.Validate(r.Kind); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	v := catalog.Version{Number: 1, Created: time.Now().UTC().Truncate(time.Second), Tree: content.IsDir()}
 	if r.Current != 0 {
-		current, err := s.content(r.IDs[r.Current])
-		if err != nil && !errors.Is(err, errLostKey) || current.Equal(content) {
-			return err
+		candidates, newest := []int{r.Current}, r.Versions[len(r.Versions)-1].Number
+		if reuseNewest && newest != r.Current {
+			candidates = append(candidates, newest)
 		}
-		v.Number = r.Versions[len(r.Versions)-1].Number + 1
+		for _, number := range candidates {
+			stored, err := s.content(r.IDs[number])
+			if err != nil && !errors.Is(err, errLostKey) {
+				return err
+			}
+			if err == nil && stored.Equal(content) {
+				r.Current = number
+				return nil
+			}
+		}
+		v.Number = newest + 1
 	}
 	if r.Kind == catalog.Config {
 		v.Size = content.Size()
@@ -203,8 +230,8 @@ func (r *record) prune(uses []catalog.Use) {
 	r.Versions = kept
 }
 
-// store commits a record. If isNew is true, it first stores content as the record's current version.
-func (s *Store) store(ctx context.Context, tx *transaction, r record, content catalog.Content, isNew bool) error {
+// store commits a record. Unless added is 0, it first stores content as the version with that number.
+func (s *Store) store(ctx context.Context, tx *transaction, r record, content catalog.Content, added int) error {
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -213,7 +240,7 @@ func (s *Store) store(ctx context.Context, tx *transaction, r record, content ca
 	if err != nil {
 		return err
 	}
-	if !isNew {
+	if added == 0 {
 		return commit(ctx, tx, writes)
 	}
 	cluster, err := s.ensureKey(ctx, tx)
@@ -224,7 +251,7 @@ func (s *Store) store(ctx context.Context, tx *transaction, r record, content ca
 	if err != nil {
 		return err
 	}
-	id, k := r.IDs[r.Current], newKey()
+	id, k := r.IDs[added], newKey()
 	writes[versionKeys+id] = cluster.encrypt(id, k[:])
 	// The last part is committed with the record. If that never happens, the next change deletes the earlier parts.
 	parts := slices.Collect(slices.Chunk(k.encrypt(id, plain), maxPart))

@@ -10,6 +10,9 @@ type SetRequest struct {
 	Scope   *Scope  `json:"scope,omitempty"`   // nil keeps the scope, or selects DefaultScope for a new item
 
 	NoRestart bool `json:"noRestart,omitempty"` // do not roll the services; see Item.Deferred
+	// Stage stores Files as a version, but keeps the current one of an existing item. A release makes it current later.
+	// The result describes that later change.
+	Stage bool `json:"stage,omitempty"`
 
 	// CallerGroup is the group to which the caller is limited, or "". The leader sets it.
 	CallerGroup string `json:"-"`
