@@ -280,6 +280,8 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/agent/diskspace", "node/agent/trash", "node/agent/volume", "node/volumes", "node/agent/precheck", "node/migrate", "node/netmap", "node/problems", "node/replacement", "node/secrets/catalog", "node/frameworks", "offers"},
+	"node/frameworks/projects":              {"node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/placement", "node/frameworks/services", "node/secrets/catalog", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/registry", "offers/tenant"},
+	"node/frameworks/projects/projectapi":   {"node/frameworks/apierror", "node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/placement", "node/frameworks/projects", "node/frameworks/services", "node/lib/elements", "node/problems", "node/secrets/catalog", "offers/acl", "offers/extension/composelabel", "offers/mesos", "offers/registry"},
 	"node/frameworks/jobs/cron":             {},
 	"node/frameworks/jobs/results":          {"node/agent/sandbox", "node/agent/state", "node/frameworks/groups", "node/frameworks/placement", "isolate", "offers/acl", "offers/mesos", "offers/tenant", "p2p/host"},
 	"node/frameworks/jobs/metronome":        {"node/lib/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
@@ -336,6 +338,7 @@ var pureFolders = []string{
 	"telemetry/workload", "node/frameworks/instance", "node/frameworks/recovery",
 	"node/frameworks/storage/protection", "node/netmap/dnsname", "node/problems/tolerance",
 	"node/frameworks/storage", "node/frameworks/storage/restore", "node/frameworks/agents",
+	"node/frameworks/projects",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.

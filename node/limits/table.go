@@ -70,7 +70,7 @@ var (
 		Name: "secret and config data", Unit: Bytes, Share: 128 << 20, Total: 288 << 20, Reserve: 32 << 20,
 		Remedy: "see `muster config list`, and remove large items with `muster config rm NAME` or `muster secret rm NAME`",
 	}
-	// Definitions includes versions and runs.
+	// Definitions includes versions, runs and releases.
 	Definitions = &Limit{
 		Name: "service and job data", Unit: Bytes, Share: 96 << 20, Total: 320 << 20,
 		Remedy: "remove unused services and jobs with `muster service rm SERVICE` and `muster job rm JOB`",

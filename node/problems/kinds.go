@@ -23,6 +23,7 @@ const (
 	JobWaiting            Kind = "job_waiting"
 	JobSkipped            Kind = "job_skipped"
 	JobQuarantined        Kind = "job_quarantined"
+	ReleaseUnfinished     Kind = "release_unfinished"
 	SchedulerFailing      Kind = "scheduler_failing"
 	KubernetesDegraded    Kind = "kubernetes_degraded"
 	FrameworkDisconnected Kind = "framework_disconnected"
@@ -153,6 +154,8 @@ var kinds = map[Kind]struct {
 		"see `muster job show $` and `muster job logs $ --stderr`, remove the cause, and run `muster job retry $`"},
 	JobFailing: {Warning, "job", "jobs", "Job $ has failing items",
 		"see `muster job show $` and `muster job logs $ --stderr`; `muster job stop $` stops its runs"},
+	ReleaseUnfinished: {Warning, "project", "services", "The release of project $ is unfinished",
+		"see `muster compose -p $ history`; deploy a fix with `muster compose up`, or run `muster compose -p $ rollback`"},
 	JobUnplaceable: {Warning, "job", "jobs", "Job $ cannot start", ""},
 	JobWaiting: {Warning, "job", "jobs", "Job $ has been waiting for a long time",
 		"see `muster job show $`; provide what it waits for, or request less"},

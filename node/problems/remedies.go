@@ -68,7 +68,7 @@ func (r Repair) remedy(service, composeName, node string) string {
 	}
 	switch {
 	case r.Stable > 0 && composeName != "":
-		fix = "if an update caused it, run `muster compose up` with the previous files; otherwise " + fix
+		fix = "if an update caused it, run `muster compose rollback`; otherwise " + fix
 	case r.StableIsDefault:
 		fix = Remedyf("if an update caused it, run `muster service rollback %s`; otherwise ", service) + fix
 	case r.Stable > 0:

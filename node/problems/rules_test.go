@@ -50,6 +50,8 @@ var ruleTests = [][2]string{
 	{`'nodes': [{'peer': 'only'}], 'services': [{'id': 'a', 'mixesData': true}]`, ""},
 	{`'colocations': [{'service': 'a', 'index': 2, 'toHost': 'b'}, {'service': 'c', 'toHost': 'b', 'exceedsQuota': true}]`,
 		"replicas_colocated:a replicas_colocated:c"},
+	{`'projects': [{'name': 'a', 'cause': 'x'}, {'name': 'b', 'cause': 'x', 'inProgress': true}]`,
+		"release_unfinished:a release_unfinished:b"},
 	{`'limits': [{'name': 'secrets', 'cause': 'x', 'remedy': 'x'}]`, "limit_nearly_reached:secrets"},
 	{`'jobs': [{'id': 'a', 'failing': 'items 1-3'}]`, "job_failing:a"},
 	{`'jobs': [{'id': 'a', 'wait': {'run': 'r', 'final': true, 'remedy': 'x'}, 'skippedRuns': {'since': PAST}},

@@ -50,6 +50,7 @@ type Cluster struct {
 type Workloads struct {
 	Services   []Service
 	Jobs       []Job
+	Projects   []Project
 	Schedulers []Scheduler
 	Kubernetes map[string][]string // each cluster's problems, by its name
 	Frameworks []Framework         // without the built-in ones

@@ -42,9 +42,9 @@ func (b *Schedulers) CheckImageChange(ctx context.Context, group, name string) e
 	return nil
 }
 
-// KeptImages returns the images of services and jobs that must not expire. Names may be repeated or empty.
+// KeptImages returns the images of services, jobs and releases that must not expire. Names may be repeated or empty.
 func (b *Schedulers) KeptImages(ctx context.Context) ([]string, error) {
-	var names []string
+	names := b.Projects.Retained().Images
 	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		for _, a := range s.KeptDefinitions() {
 			names = append(names, placement.ImagesOf(a)...)

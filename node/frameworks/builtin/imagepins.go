@@ -24,10 +24,11 @@ func (b *Schedulers) runTagLookup(ctx context.Context, l *services.TagLookup) {
 	})
 }
 
-// PinnedDigests returns the digests that services use of the pushed image with a canonical name.
+// PinnedDigests returns the digests that services and releases use of the pushed image with a canonical name.
 func (b *Schedulers) PinnedDigests(ctx context.Context, name string) (digests []string, err error) {
+	kept := b.Projects.Retained().Pins
 	err = b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		for _, p := range s.PinsInUse() {
+		for _, p := range append(kept, s.PinsInUse()...) {
 			if canonical, _ := format.CanonicalName(p.Name); p.IsPushed() && canonical == name {
 				digests = append(digests, p.Digest)
 			}

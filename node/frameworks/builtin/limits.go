@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services"
 	"muster/node/limits"
 	"muster/offers/registry"
@@ -75,6 +76,9 @@ func (b *Schedulers) measureDefinitions() (usage limits.Usage) {
 		for id, size := range jobs.StoredBytes(s) {
 			usage[tenant.PathOfJob(id)] += size
 		}
+		for path, size := range projects.StoredBytes(s) {
+			usage[path] += size
+		}
 	})
 	return usage
 }
@@ -130,10 +134,14 @@ func (b *Schedulers) checkJobLimits(id string, growth int, exists bool) error {
 	return b.checkDefinitions(change)
 }
 
+func (b *Schedulers) checkProjectLimits(group string, growth int, exists bool) error {
+	return b.checkDefinitions(limits.Change{Growth: limits.Usage{group + "/": int64(growth)}, Deployer: true, Update: exists})
+}
+
 func (b *Schedulers) checkDefinitions(change limits.Change) error {
 	b.cfg.Terms.Read(func(s *registry.State) {
 		sizes := s.StoreBytes()
-		change.UsedAtMost = sizes[services.Store] + sizes[jobs.Store]
+		change.UsedAtMost = sizes[services.Store] + sizes[jobs.Store] + sizes[projects.Store]
 	})
 	return b.cfg.Limits.Check(limits.Definitions, change, b.measureDefinitions)
 }

@@ -20,6 +20,7 @@ import (
 	"muster/node/frameworks/jobs/metronome"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/projects/projectapi"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -124,6 +125,7 @@ type Schedulers struct {
 	Mover      *mover.Worker
 	Kubernetes *clusters.Feature
 	Groups     *groups.Feature
+	Projects   *projectapi.Feature
 
 	cfg           Config
 	local         *pipe          // connects the schedulers to this node's gateway
@@ -161,6 +163,11 @@ func New(cfg Config) (b *Schedulers, err error) {
 	b.Marathon = b.newMarathonAPI()
 	b.exposed = feature.NewTable[exposed.Service](cfg.Terms, exposed.Store)
 	b.Kubernetes = b.newKubernetes()
+	b.Projects = projectapi.New(projectapi.Config{
+		Services: b.Services, Jobs: b.Jobs, Marathon: b.Marathon, Lookup: cfg.Secrets.Lookup, ACLs: cfg.ACLs, Log: cfg.Log,
+		Routes:      func() []feature.Route { return slices.Concat(b.Marathon.Routes(), b.jobRoutes(), cfg.Secrets.Routes()) },
+		CheckLimits: b.checkProjectLimits,
+	})
 	return b, nil
 }
 
@@ -200,6 +207,7 @@ func (b *Schedulers) Lead(term *feature.Term) {
 	b.Services.Lead(term)
 	b.Jobs.Lead(term)
 	b.Kubernetes.Lead(term)
+	b.Projects.Lead(term)
 	watchTenants(term, b.applyTenants, b.cfg.Log)
 }
 
@@ -225,10 +233,13 @@ func (b *Schedulers) Routes() []feature.Route {
 		Pattern: "GET " + volumeAccessPath, Handle: feature.JSON(b.serveVolumeAccess),
 		Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
 	})
-	ofJobs := metronome.Routes(b.Jobs, metronome.Config{
+	return slices.Concat(own, b.Marathon.Routes(), b.jobRoutes(), b.Projects.Routes(), b.Kubernetes.Routes(), b.Groups.Routes())
+}
+
+func (b *Schedulers) jobRoutes() []feature.Route {
+	return metronome.Routes(b.Jobs, metronome.Config{
 		Leader: b.cfg.Settings.MasterAddress(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads, HasTenants: b.hasTenants,
 		Holders:     b.holdersFor,
 		CheckLimits: b.checkJobLimits,
 	})
-	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

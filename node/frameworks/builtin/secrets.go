@@ -25,7 +25,11 @@ func (b *Schedulers) SecretUses(ctx context.Context, change *catalog.Item) ([]ca
 	if err != nil {
 		return nil, err
 	}
-	return append(ofServices, ofJobs...), nil
+	uses := append(ofServices, ofJobs...)
+	if change != nil { // releases keep versions from being pruned, but not an item from being removed
+		uses = append(uses, catalog.Use{Kind: change.Kind, Name: change.Name, Versions: b.Projects.KeptVersions(*change)})
+	}
+	return uses, nil
 }
 
 // RestartOutdated updates the services whose secrets or configs have changed, and returns warnings.

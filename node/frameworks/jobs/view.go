@@ -3,6 +3,7 @@ package jobs
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -45,6 +46,33 @@ func (s *Scheduler) LastResults() []View {
 		views = append(views, v)
 	}
 	return views
+}
+
+// JobsWithPrefix is like Jobs for the IDs that have a prefix, but copies only the last finished run of each.
+func (s *Scheduler) JobsWithPrefix(prefix string) (views []View) {
+	for id, j := range s.jobs {
+		if !strings.HasPrefix(id, prefix) {
+			continue
+		}
+		v := j.viewWithHistory(1)
+		for _, r := range sortedRuns(j.active) {
+			v.Runs = append(v.Runs, s.viewRun(r))
+		}
+		views = append(views, v)
+	}
+	slices.SortFunc(views, func(a, b View) int { return strings.Compare(a.ID, b.ID) })
+	return views
+}
+
+// StoppingJobs returns the IDs of the jobs, which may have been deleted, whose finished runs still have active tasks.
+func (s *Scheduler) StoppingJobs() map[string]bool {
+	ids := map[string]bool{}
+	for _, r := range s.runs {
+		if r.Result != "" && r.hasActiveTasks() {
+			ids[r.Job] = true
+		}
+	}
+	return ids
 }
 
 // Job returns one job.

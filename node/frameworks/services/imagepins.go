@@ -178,6 +178,9 @@ func hasWritableVolume(a *definition.App) bool {
 // inheritImages returns the images that a new definition takes over from an earlier version. Its other tags are
 // resolved again.
 func (im *images) inheritImages(sv *Service, next *definition.App, u Update) (out imageChoice) {
+	if pins := u.Images[sv.id]; len(pins) > 0 && im.pinning {
+		return imageChoice{Images: pins}
+	}
 	from, exact, requested := sv.App, u.automatic, u.Services[sv.id]
 	if from == nil || next == nil || u.Pull || !im.pinning {
 		return out

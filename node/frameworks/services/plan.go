@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/instance"
+	"muster/offers/extension/tasklabel"
 )
 
 // Change holds new definitions for some services. A nil value deletes the service.
@@ -21,6 +22,8 @@ type Update struct {
 	Force    bool         // override deployments that are changing the same services, instead of failing
 	Nodes    *VolumeNodes // see VolumesToMeasure; if nil, nothing is checked against the nodes, and no volume shrinks
 	Pull     bool         // services that restart resolve their image tags again
+	// Images has the pins of restored definitions by ID, whose versions the service may no longer have.
+	Images map[string]tasklabel.ImagePins
 
 	automatic bool        // no user has requested the update
 	reverts   *Deployment // for a rollback, the deployment that is being reverted

@@ -62,8 +62,8 @@ const (
 	settleTime = 3 * time.Second
 	// dependencyGrace is how long a service with dependencies may fail. Many exit until their database has started.
 	dependencyGrace = 30 * time.Second
-	// minHealthyWithin is the least time that an instance gets to become healthy.
-	minHealthyWithin = 30 * time.Second
+	// MinHealthyWithin is the least time that an instance gets to become healthy.
+	MinHealthyWithin = 30 * time.Second
 	// placementGrace is long enough for each node with free resources to be offered, even one that has just started.
 	placementGrace = 10 * time.Second
 	// progressDeadline limits the waits that have no shorter limit.
@@ -136,7 +136,7 @@ func (sv *Service) findFailure(now time.Time, instances []*Instance, obstacle *p
 	if sv.lastSettled.IsZero() { // the remaining failures are timeouts, and this leader has not observed anything yet
 		return nil
 	}
-	limit := healthyWithin(sv.App)
+	limit := HealthyWithin(sv.App)
 	for _, i := range instances {
 		if since := unhealthySince(i); !since.IsZero() && now.Sub(since) >= limit && !sv.ready(i) {
 			cause := fmt.Sprintf("not healthy after %v on %s: %s", limit, i.Host, cmp.Or(i.Cause, "its check fails"))
@@ -163,7 +163,7 @@ func (sv *Service) findEndlessWait(now time.Time, instances []*Instance, obstacl
 	}
 
 	// Downloads, init steps, moves and promotions take as long as they take.
-	limit := max(progressDeadline, healthyWithin(sv.App))
+	limit := max(progressDeadline, HealthyWithin(sv.App))
 	for _, i := range instances {
 		if idle >= limit && i.Running() && !sv.stable(i) {
 			cause := fmt.Sprintf("the instance on %s has not stayed ready within %v", i.Host, limit)
@@ -201,9 +201,9 @@ func (sv *Service) placementDeadline() time.Duration {
 	return capacityWait
 }
 
-// healthyWithin returns how long an instance may fail its health checks before its deployment has failed.
-func healthyWithin(a *definition.App) time.Duration {
-	limit := minHealthyWithin
+// HealthyWithin returns how long an instance may fail its health checks before its deployment has failed.
+func HealthyWithin(a *definition.App) time.Duration {
+	limit := MinHealthyWithin
 	allow := func(grace, interval float64, failures int) {
 		if failures >= definition.UnlimitedFailures {
 			failures = 0

@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/kubernetes/clusters"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/recovery"
 	"muster/node/frameworks/services"
 	"muster/node/images"
@@ -48,6 +49,6 @@ func holdOperations(state *registry.State, now time.Time, notices ...recovery.He
 	if err != nil {
 		return err
 	}
-	writes := slices.Concat(kubernetesWrites, csiWrites, serviceWrites, jobWrites)
+	writes := slices.Concat(kubernetesWrites, csiWrites, serviceWrites, jobWrites, projects.Recover(now, state))
 	return state.Apply(registry.UpdateEntriesOp(append(writes, imageWrite)...))
 }

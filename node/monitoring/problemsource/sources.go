@@ -66,6 +66,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 		Sources: map[string]problemapi.Source{
 			"nodes": d.observeNodes, "services": d.Schedulers.Marathon.Observe, "jobs": d.observeJobs,
 			"schedulers": d.observeSchedulers, "CSI volumes": d.observeCSI, "groups": d.observeGroups,
+			"projects":     d.Schedulers.Projects.Observe,
 			"settings":     d.Settings,
 			"security":     d.Security,
 			"upgrade":      d.Upgrade,

@@ -17,6 +17,8 @@ const (
 	StopTimeout = "muster.compose.stop-timeout"
 	Retries     = "muster.compose.retries"
 	DependsOn   = "muster.compose.depends-on" // comma-separated IDs of services
+	Items       = "muster.compose.items"      // comma-separated KIND:NAME of the secrets and configs that Compose stores
+	Digest      = "muster.compose.digest"     // of a job's definition, and of the versions of its items
 
 	DockerRestrictions = "muster.compose.docker-restrictions" // "true" or absent; 0.7.0 neither sets nor reads it
 	RunsOnce           = "muster.compose.runs-once"           // likewise; see definition.App.RunsOnce

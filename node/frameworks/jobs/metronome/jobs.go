@@ -148,8 +148,11 @@ func deleteJob(r *request) (int, any, error) {
 
 func listJobs(r *request) (int, any, error) {
 	views, embeds := []jobView{}, r.embeds()
+	prefix := r.URL.Query().Get("prefix") // a muster extension
 	for _, v := range r.visibleJobs() {
-		views = append(views, r.newJobView(v, embeds))
+		if strings.HasPrefix(v.ID, prefix) {
+			views = append(views, r.newJobView(v, embeds))
+		}
 	}
 	return http.StatusOK, views, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"muster/node/feature"
@@ -144,6 +145,12 @@ func planJob(r *request) (int, any, error) {
 	}
 
 	plan := map[string]any{"changes": changes}
+	if slices.Contains(r.embeds(), "definitions") {
+		plan["after"] = file{job, schedules}
+		if versions := r.scheduler.Versions(job.ID); versions != nil {
+			plan["before"] = file{versions[0].Job, versions[0].Schedules}
+		}
+	}
 	obstacle, err := r.scheduler.PlannedObstacle(job)
 	if obstacle != nil {
 		plan["obstacle"] = obstacle

@@ -122,9 +122,7 @@ func (a *API) assessedViews(r *http.Request, list []serviceFacts, e embeds) []Ap
 // assess returns a service's assessment. away holds the IDs of the agents that do not respond.
 func (f serviceFacts) assess(machines []placement.Machine, holders placement.Holders, away map[string]bool) *Assessment {
 	s, view := f.assessed, viewOf(f.Status, embeds{tasks: true, failure: true})
-	for n, t := range *view.Tasks {
-		(*view.Tasks)[n].Unresponsive, (*view.Tasks)[n].Unready = away[t.SlaveID], t.unready
-	}
+	view.markUnavailable(away)
 	out := view.AssessTasks()
 	out.Condition, out.Reason, out.Ready, out.UpToDate = s.condition, s.why(machines, holders), s.Ready, s.Fresh
 	out.Failing = out.Failing && s.LastFailure != nil

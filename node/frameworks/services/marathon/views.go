@@ -156,13 +156,20 @@ func (a *API) markUnavailable(r *http.Request, views []App) []App {
 	}
 	away := a.unresponsive()
 	for _, v := range views {
-		if v.Tasks != nil {
-			for n, t := range *v.Tasks {
-				(*v.Tasks)[n].Unresponsive, (*v.Tasks)[n].Unready = away[t.SlaveID], t.unready
-			}
-		}
+		v.markUnavailable(away)
 	}
 	return views
+}
+
+// markUnavailable sets Task.Unresponsive and Task.Unready. away holds the IDs of the agents that do not respond.
+func (v *App) markUnavailable(away map[string]bool) {
+	if v.Tasks == nil {
+		return
+	}
+	for n, t := range *v.Tasks {
+		(*v.Tasks)[n].Unresponsive = away[t.SlaveID]
+		(*v.Tasks)[n].Unready = t.unready
+	}
 }
 
 func viewOf(st services.Status, e embeds) App {
