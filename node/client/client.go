@@ -199,6 +199,13 @@ func (c *Client) AgentOf(node string) *Client {
 // Address returns the URL of the node.
 func (c *Client) Address() string { return c.base.String() }
 
+// Warn passes a warning from the body of a response to Config.OnWarning.
+func (c *Client) Warn(text string) {
+	if c.cfg.OnWarning != nil {
+		c.cfg.OnWarning(text)
+	}
+}
+
 // Close closes idle connections. Open streams must be closed separately.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 

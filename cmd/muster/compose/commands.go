@@ -26,6 +26,7 @@ each other by their Compose names. Every key that muster does not support causes
 	c.AddCommand(execCommand(files), cpCommand(files), lsCommand(),
 		stopCommand(files), startCommand(files), restartCommand(files))
 	c.AddCommand(runCommand(files), pullCommand(files), buildCommand(files))
+	c.AddCommand(historyCommand(files), diffCommand(files), rollbackCommand(files), cancelCommand(files))
 	files.addCompletion(c)
 	dockercli.AddEquivalents(c)
 	addUnsupportedCommands(c)

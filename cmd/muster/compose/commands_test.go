@@ -41,20 +41,11 @@ func TestUnsupportedCommandsAndFlagsNameTheirEquivalents(t *testing.T) {
 }
 
 func TestUpTimeoutIsADurationOrDockersStopTimeout(t *testing.T) {
-	for text, want := range map[string]upFlags{"0": {}, "5m": {timeout: 5 * time.Minute}, "5": {stopTimeout: "5"}} {
+	for text, want := range map[string]upFlags{"0": {}, "5m": {timeout: 5 * time.Minute}, "5": {stopTimeout: stopTimeout{new(5)}}} {
 		var f upFlags
-		if err := (upTimeout{&f}).Set(text); err != nil || f.timeout != want.timeout || f.stopTimeout != want.stopTimeout {
+		err := (upTimeout{&f}).Set(text)
+		if err != nil || f.timeout != want.timeout || f.stopTimeout.String() != want.stopTimeout.String() {
 			t.Errorf("%s: got %+v and %v", text, f, err)
-		}
-	}
-}
-
-func TestStartRestoresWhatRepeatedStopsHaveChanged(t *testing.T) {
-	for _, fields := range []string{`"instances":3`, `"mode":"global"`, `"instances":2,"autoscale":{"min":2,"max":5}`} {
-		a := decodeApp(t, `{"id":"/p/a","labels":{},`+fields+`}`)
-		twice := &marathon.App{App: suspended(&marathon.App{App: suspended(a)})}
-		if s, ok := suspensionOf(twice); !ok || !s.resume(twice).Equal(a.App) {
-			t.Errorf("%s: got %+v", fields, s)
 		}
 	}
 }

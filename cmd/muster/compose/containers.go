@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
@@ -105,7 +106,7 @@ func serviceContainers(a *marathon.App) (list []container) {
 		add(container{ID: e.Task, Node: e.Host, agent: e.Agent, State: stateExited, ExitCode: code})
 	}
 	wanted, state := a.Instances, stateCreated
-	if s, ok := suspensionOf(a); ok {
+	if s, ok := projects.SuspensionOf(a.App); ok {
 		wanted, state = s.Instances, stateExited
 	} else if a.LastFailure != nil {
 		state = stateRestarting

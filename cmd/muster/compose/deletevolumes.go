@@ -19,6 +19,7 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/volumes/wire"
 )
@@ -121,7 +122,7 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 		return result, err
 	}
 	unneeded := current.where(func(id string, labels map[string]string) bool { return !keeps(id, labels) })
-	if err := remove(c, nodes, unneeded, false); err != nil {
+	if _, err := executeCommand(c, nodes, project, projects.Down, unneeded, projects.Command{DeleteData: true}); err != nil {
 		return result, err
 	}
 	for _, source := range result.DeletedVolumes {

@@ -5,19 +5,19 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
-	"muster/offers/tenant"
+	"muster/offers/mesos"
 )
 
 // deployed holds the services and jobs that a project has in the cluster.
@@ -32,13 +32,14 @@ type deployed struct {
 
 // fetchDeployed reads the current state of a project.
 func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*deployed, error) {
-	group := translate.Group(project)
+	group := projects.Group(project)
 	var list struct{ Apps []*marathon.App }
 	if err := nodes.GetJSON(ctx, "/v2/apps?embed=apps.failures&embed=apps.assessment&pods=true&id="+group+"/", &list); err != nil {
 		return nil, err
 	}
 	var allJobs []*job
-	if err := nodes.GetJSON(ctx, "/v1/jobs", &allJobs); err != nil {
+	query := url.Values{"embed": {"activeRuns,schedules,history"}, "prefix": {strings.ReplaceAll(group[1:], "/", ".") + "."}}
+	if err := nodes.GetJSON(ctx, "/v1/jobs?"+query.Encode(), &allJobs); err != nil {
 		return nil, err
 	}
 	d := &deployed{siblings: &deployed{}}
@@ -50,28 +51,23 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 			d.services = append(d.services, a)
 		} else {
 			d.foreign = append(d.foreign, a.ID)
-			if translate.Group(a.Labels[translate.ProjectLabel]) == group {
+			if projects.Group(a.Labels[translate.ProjectLabel]) == group {
 				d.siblings.services = append(d.siblings.services, a)
 			}
 		}
 	}
 	for _, j := range allJobs {
-		if path.Dir(tenant.PathOfJob(j.ID)) != tenant.PathOfJob(group[1:]) {
+		if !projects.InGroup(project, j.ID) {
 			continue
 		}
 		if j.Labels[translate.ProjectLabel] != project {
 			d.foreign = append(d.foreign, j.ID)
-			if translate.Group(j.Labels[translate.ProjectLabel]) == group {
+			if projects.Group(j.Labels[translate.ProjectLabel]) == group {
 				d.siblings.jobs = append(d.siblings.jobs, j)
 			}
 			continue
 		}
-		switch detailed, err := fetchJob(ctx, nodes, j.ID); {
-		case err == nil:
-			d.jobs = append(d.jobs, detailed)
-		case !cli.HasStatus(err, http.StatusNotFound):
-			return nil, err
-		}
+		d.jobs = append(d.jobs, j)
 	}
 	slices.SortFunc(d.services, func(a, b *marathon.App) int { return strings.Compare(a.ID, b.ID) })
 	return d.separateOneOffs(), nil
@@ -122,25 +118,14 @@ func (d *deployed) where(keep func(id string, labels map[string]string) bool) *d
 	}
 }
 
-// putServices creates or replaces services in one deployment, and returns its ID.
-func putServices(ctx context.Context, nodes *client.Client, definitions ...any) (string, error) {
-	return putAndPull(ctx, nodes, false, definitions...)
-}
-
-// putAndPull is like putServices. If pull is set, the services that restart resolve their image tags again.
-func putAndPull(ctx context.Context, nodes *client.Client, pull bool, definitions ...any) (string, error) {
-	var started struct{ DeploymentID string }
-	path := "/v2/apps?force=true&partialUpdate=false"
-	if pull {
-		path += "&pull=true"
+// currentTasks returns the running tasks that have the service's current configuration.
+func currentTasks(a *marathon.App) (tasks []marathon.Task) {
+	for _, t := range *a.Tasks {
+		if t.Version >= a.VersionInfo.LastConfigChange && t.State == mesos.TaskState_TASK_RUNNING.String() {
+			tasks = append(tasks, t)
+		}
 	}
-	err := nodes.SendJSON(ctx, http.MethodPut, path, definitions, &started)
-	return started.DeploymentID, err
-}
-
-// updateService changes some fields of a service.
-func updateService(ctx context.Context, nodes *client.Client, id string, fields map[string]any) error {
-	return nodes.SendJSON(ctx, http.MethodPut, "/v2/apps"+id+"?force=true&partialUpdate=true", fields, nil)
+	return tasks
 }
 
 // convert converts between two types that have the same JSON form.

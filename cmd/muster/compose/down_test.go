@@ -21,7 +21,9 @@ func fakeCluster(t *testing.T) *http.ServeMux {
 	mux.Handle("/", respond(http.StatusOK, "{}"))
 	mux.Handle("/api/v1", respond(http.StatusOK, ""))
 	mux.Handle("/v1/jobs", respond(http.StatusOK, "[]"))
-	mux.Handle("/v2/deployments", respond(http.StatusOK, "[]"))
+	mux.Handle("GET /muster/v1/projects/", respond(http.StatusOK, "0"))
+	mux.Handle("POST /muster/v1/projects/", respond(http.StatusOK,
+		`{"operation": 1, "project": {"command": {"id": 1, "state": "succeeded"}}}`))
 	mux.Handle("/muster/v1/configs/{project}/compose/volumes", http.NotFoundHandler())
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
@@ -92,43 +94,6 @@ func TestDownDeletesVolumeOfServiceThatIsKeptForHostPath(t *testing.T) {
 	mux.HandleFunc("DELETE /muster/v1/volumes", func(http.ResponseWriter, *http.Request) { deleted.Store(true) })
 	if out, err := execute("-p", "shop", "down", "-v"); err != nil || !deleted.Load() {
 		t.Errorf("the volume was not deleted: got %v and %q", err, out)
-	}
-}
-
-func TestDownWaitsOnlyForItsOwnPartOfADeployment(t *testing.T) {
-	const (
-		deletion = `{"action": "StopApplication", "app": "/shop/web"}`
-		scaling  = `{"action": "ScaleApplication", "app": "/shop/web"}`
-		failing  = `{"action": "ScaleApplication", "app": "/shop/db"}`
-		then     = `]}, {"actions": [`
-	)
-	for name, c := range map[string]struct {
-		actions, tasks string
-		step           int
-		waits          bool
-	}{
-		"deleting":       {deletion + then + failing, "", 1, true},
-		"deleted":        {deletion + then + failing, "", 2, false},
-		"not yet scaled": {failing + then + scaling, "", 1, true},
-		"scaling":        {failing + "," + scaling, `{"state": "TASK_KILLING"}`, 1, true},
-		"scaled":         {failing + "," + scaling, "", 1, false},
-	} {
-		mux := fakeCluster(t)
-		mux.Handle("GET /v2/apps", respond(http.StatusOK,
-			`{"apps": [{"id": "/shop/web", "labels": {"muster.compose.project": "shop"}}]}`))
-		mux.Handle("/v2/apps/shop/web/tasks", respond(http.StatusOK, `{"tasks": [`+c.tasks+`]}`))
-		var polls atomic.Int32
-		mux.HandleFunc("GET /v2/deployments", func(w http.ResponseWriter, _ *http.Request) {
-			if polls.Add(1) > 1 {
-				fmt.Fprint(w, "[]")
-				return
-			}
-			fmt.Fprintf(w, `[{"affectedApps": ["/shop/db", "/shop/web"], "currentStep": %d, "steps": [{"actions": [%s]}]}]`,
-				c.step, c.actions)
-		})
-		if out, err := execute("-p", "shop", "down"); err != nil || (polls.Load() > 1) != c.waits {
-			t.Errorf("%s: got %v and %q after %d polls", name, err, out, polls.Load())
-		}
 	}
 }
 

@@ -179,7 +179,7 @@ func (d *deployed) mayLackVolumes() map[string]bool {
 
 // restarting returns the deployed services whose containers the update replaces.
 func (u *update) restarting() (ids []string, err error) {
-	items, err := u.storeItems(true)
+	items, err := u.stageItems(true)
 	if err != nil {
 		return nil, err
 	}
@@ -187,8 +187,11 @@ func (u *update) restarting() (ids []string, err error) {
 	for _, item := range items {
 		ids = append(ids, item.Restarts...)
 	}
-	changes, err := u.serviceChanges(items)
-	for _, c := range changes {
+	plan, err := u.fetchPlan()
+	for _, c := range plan.Changes {
+		if c.ID[0] != '/' || c.After == nil { // a job, or a removal
+			continue
+		}
 		var before, after definition.App
 		err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after))
 		if !before.SameRunSpec(&after) || u.displacedBy(u.current.service(c.ID), &after) {
@@ -198,7 +201,7 @@ func (u *update) restarting() (ids []string, err error) {
 	return ids, err
 }
 
-// displacedBy reports whether the rollout would restart a service, which may be nil, to apply new constraints.
+// displacedBy reports whether the release would restart a service, which may be nil, to apply new constraints.
 func (u *update) displacedBy(a *marathon.App, after *definition.App) bool {
 	if a == nil {
 		return false

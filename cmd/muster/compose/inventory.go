@@ -18,6 +18,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 	clusterstorage "muster/node/frameworks/storage"
 )
@@ -35,7 +36,7 @@ type inventory struct {
 }
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
-	i = &inventory{project: project, group: translate.Group(project), confined: map[string]bool{}}
+	i = &inventory{project: project, group: projects.Group(project), confined: map[string]bool{}}
 	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil {
 		return nil, err
 	}

@@ -1,12 +1,8 @@
 package compose
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,11 +11,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
-	"muster/offers/extension/composelabel"
 )
-
-// digestLabel holds a digest of a job's definition and of the versions of its secrets and configs.
-const digestLabel = "muster.compose.digest"
 
 // job is a job as the API returns it.
 type job struct {
@@ -39,10 +31,7 @@ type finishedRun struct {
 	succeeded              bool
 }
 
-func fetchJob(ctx context.Context, nodes *client.Client, id string) (*job, error) {
-	j := &job{}
-	return j, nodes.GetJSON(ctx, "/v1/jobs/"+id+"?embed=activeRuns,schedules,history", j)
-}
+func (j *job) name() string { return j.Labels[translate.ServiceLabel] }
 
 // lastRun returns the newest finished run, or nil.
 func (j *job) lastRun() *finishedRun {
@@ -94,42 +83,8 @@ func (j *job) state() string {
 	return strings.Join(parts, "; ")
 }
 
-// undigestedLabels lists the labels whose change updates a job without running it again.
-var undigestedLabels = slices.Concat(translate.NetworkLabels, []string{composelabel.DockerRestrictions})
-
-// undigestedLabelsDiffer reports whether a unit's undigestedLabels differ from those among the given labels.
-func undigestedLabelsDiffer(unit *translate.Unit, labels map[string]string) bool {
-	own, _ := unit.Definition["labels"].(map[string]any)
-	return slices.ContainsFunc(undigestedLabels, func(key string) bool {
-		value, _ := own[key].(string)
-		return value != labels[key]
-	})
-}
-
-// stampJob sets a job's digestLabel and returns it. The argument versions holds the items' versions by KIND:NAME.
-// Deployed jobs have this digest, so any change to its input would run all one-time jobs again.
-func stampJob(u *translate.Unit, versions map[string]int) (string, error) {
-	labels := u.Definition["labels"].(map[string]any)
-	delete(labels, digestLabel)
-	all := maps.Clone(labels)
-	maps.DeleteFunc(labels, func(key string, _ any) bool { return slices.Contains(undigestedLabels, key) })
-	text, err := json.Marshal(u.Definition)
-	maps.Copy(labels, all)
-	text = bytes.Replace(text, []byte(`,"networks":[{"mode":"host"}]`), nil, 1)
-	for _, item := range translate.SplitLabel(fmt.Sprint(labels[translate.ItemsLabel])) {
-		text = fmt.Append(text, " ", versions[item])
-	}
-	digest := fmt.Sprintf("%.8x", sha256.Sum256(text))
-	labels[digestLabel] = digest
-	return digest, err
-}
-
 func createJob(ctx context.Context, nodes *client.Client, definition any) error {
 	return nodes.SendJSON(ctx, http.MethodPost, "/v0/scheduled-jobs", definition, nil)
-}
-
-func replaceJob(ctx context.Context, nodes *client.Client, id string, definition any) error {
-	return nodes.SendJSON(ctx, http.MethodPut, "/v0/scheduled-jobs/"+id, definition, nil)
 }
 
 func startJob(ctx context.Context, nodes *client.Client, id string) error {

@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/merge"
@@ -188,7 +189,7 @@ func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Ch
 
 var errConflict = errors.New("a container has also changed")
 
-// copyEdits stops the users of edited files, and updates the files. The rollout starts the users again. An
+// copyEdits stops the users of edited files, and updates the files. The release starts the users again. An
 // obstacle that has appeared since planEdits must not leave them stopped, so it is only recorded in u.uncopied.
 func (u *update) copyEdits(edits []*localEdits) error {
 	for _, e := range edits {
@@ -220,14 +221,12 @@ func (u *update) stopAndCopy(e *localEdits) (err error) {
 	users.services = slices.DeleteFunc(users.services, func(a *marathon.App) bool {
 		return a.Labels[translate.ServiceLabel] == u.oneOff // it is not running, and start would skip it after a removal
 	})
-	if err := remove(u.cmd, u.nodes, &deployed{jobs: users.jobs}, true); err != nil {
+	if err := u.stopUsers(projects.Down, &deployed{jobs: users.jobs}, projects.Command{}); err != nil {
 		return err
 	}
-	services := &deployed{services: users.active().services}
-	if err := stop(u.cmd, u.nodes, services, "", stoppedForRestart); err != nil {
+	if err := u.stopUsers(projects.Stop, &deployed{services: users.services}, projects.Command{ForUpdate: true}); err != nil {
 		return err
 	}
-	services.report(u.cmd, "stopped")
 	if u.current, err = fetchDeployed(u.cmd.Context(), u.nodes, u.project.Name); err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
@@ -166,8 +167,7 @@ func (d *deployed) findSources(c *cobra.Command, nodes *client.Client, period lo
 
 // runsOnEveryNode reports whether a service is global, or was before `stop`.
 func runsOnEveryNode(a *marathon.App) bool {
-	s, stopped := suspensionOf(a)
-	return a.IsGlobal() || stopped && s.resume(a).IsGlobal()
+	return projects.Resumed(a.App).IsGlobal()
 }
 
 // selectSources returns the tasks on the selected nodes. Unless number is 0, it returns only that replica.

@@ -16,20 +16,6 @@ import (
 	"muster/offers/extension/composelabel"
 )
 
-func TestNetworkLabelsUpdateAJobWithoutRunningIt(t *testing.T) {
-	labels := map[string]any{}
-	unit := &translate.Unit{Definition: map[string]any{"labels": labels}}
-	before, err := stampJob(unit, nil)
-	if err != nil || undigestedLabelsDiffer(unit, nil) {
-		t.Fatalf("a job without networks needs an update, or: %v", err)
-	}
-	labels[composelabel.Networks] = "back"
-	labels[composelabel.DockerRestrictions] = "true"
-	if after, err := stampJob(unit, nil); err != nil || after != before || !undigestedLabelsDiffer(unit, nil) {
-		t.Errorf("got the digest %s, the labels %v and %v; want %s and the networks", after, labels, err, before)
-	}
-}
-
 func TestNamesThatASharedNetworkDoesNotResolveAreReported(t *testing.T) {
 	service := func(project, name, network string, tenant bool) diagnose.Service {
 		return diagnose.Service{Name: netmap.ServiceName("/" + project + "/" + name), Compose: &netmap.Compose{

@@ -13,7 +13,9 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/imageclient"
 	"muster/isolate/image/format"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/extension/composelabel"
 )
 
 // pulls reports whether the user wants the image that a unit's tag now has in the image registry.
@@ -156,11 +158,8 @@ func (u *update) applyDeferredImages() error {
 		replaced := slices.Contains(restarting, unit.ID) ||
 			a != nil && a.Instances == 0 && (a.Labels[suspendedLabel] == "" || a.Labels[stoppedLabel] != "")
 		if j := u.current.job(unit.ID); j != nil {
-			digest, err := stampJob(unit, u.versions)
-			if err != nil {
-				return err
-			}
-			replaced = digest != j.Labels[digestLabel]
+			digest := projects.JobDigest(unit.Definition, func(key string) int { return u.versions[key] })
+			replaced = digest != j.Labels[composelabel.Digest]
 		}
 		if image, ok := u.deferredImages[unit.ID]; ok && replaced {
 			u.input.Images[unit.ID] = image

@@ -29,7 +29,7 @@ func TestUpdateThatCannotStartLeavesServiceRunning(t *testing.T) {
 		"volume is on another node": {changed, "b", "a", true},
 	} {
 		mux := fakeCluster(t)
-		mux.Handle("PUT /v2/apps", respond(http.StatusOK, `{"changes": `+c.changes+`}`))
+		mux.Handle("PUT /muster/v1/projects/", respond(http.StatusOK, `{"changes": `+c.changes+`}`))
 		mux.Handle(profile.ProfilesPath, respond(http.StatusOK, "[]"))
 		u := &update{
 			current: &deployed{}, orphans: &deployed{}, inventory: &inventory{}, settings: map[string]*allow.Node{},

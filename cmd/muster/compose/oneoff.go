@@ -1,15 +1,17 @@
 package compose
 
 import (
+	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"muster/cmd/muster/cli"
 	"muster/node/client"
+	"muster/node/frameworks/projects"
+	"muster/node/frameworks/services/marathon"
 	"muster/offers/extension/composelabel"
 )
 
@@ -20,12 +22,11 @@ const (
 	replacedLabel = composelabel.ReplacedBy
 )
 
-// separateOneOffs moves the one-off containers to the field oneOffs. They are deleted without further checks, so a
-// service with a persistent volume is never one, whatever its labels are.
+// separateOneOffs moves the one-off containers to the field oneOffs.
 func (d *deployed) separateOneOffs() *deployed {
 	isOneOff := func(id string, labels map[string]string) bool {
 		a := d.service(id)
-		return strings.HasSuffix(id, "-"+labels[oneOffLabel]) && (a == nil || !a.IsResident())
+		return projects.IsOneOff(id, labels, a != nil && a.IsResident())
 	}
 	rest := d.where(func(id string, labels map[string]string) bool { return !isOneOff(id, labels) })
 	rest.foreign, rest.oneOffs = d.foreign, d.where(isOneOff)
@@ -36,16 +37,33 @@ func (d *deployed) withOneOffs() *deployed {
 	return &deployed{services: slices.Concat(d.services, d.oneOffs.services), jobs: slices.Concat(d.jobs, d.oneOffs.jobs)}
 }
 
-// removeOneOffs deletes the one-off containers of d, and waits until they have exited.
-func removeOneOffs(c *cobra.Command, nodes *client.Client, d *deployed) error {
-	for id := range d.oneOffs.summary() {
-		one := d.oneOffs.where(func(other string, _ map[string]string) bool { return other == id })
-		err := remove(redirected(c, c.OutOrStdout()), nodes, one, false)
+// removeOneOffs deletes the one-off containers of d, and waits until those of services have exited. They are no part of
+// any release, so this needs no operation of the project.
+func removeOneOffs(ctx context.Context, nodes *client.Client, d *deployed) error {
+	for _, j := range d.oneOffs.jobs {
+		if err := deleteJob(ctx, nodes, j.ID); err != nil {
+			return err
+		}
+	}
+	for _, a := range d.oneOffs.services {
+		err := nodes.SendJSON(ctx, http.MethodDelete, "/v2/apps?"+url.Values{"id": {a.ID}}.Encode(), nil, nil)
 		if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // its own client may have deleted it
+			return err
+		}
+		if err := awaitDeployments(ctx, nodes, a.ID); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitDeployments waits until no deployment changes only the given service.
+func awaitDeployments(ctx context.Context, nodes *client.Client, id string) error {
+	return cli.AwaitForever(ctx, func() (bool, error) {
+		var all []marathon.Deployment
+		err := nodes.GetJSON(ctx, "/v2/deployments", &all)
+		return !slices.ContainsFunc(all, func(d marathon.Deployment) bool { return slices.Equal(d.AffectedApps, []string{id}) }), err
+	})
 }
 
 // checkActiveRuns fails if the update would kill the command of a `run`, or has to move a volume that one mounts.
@@ -75,7 +93,7 @@ func (d *deployed) checkNoOneOffRuns(mustStop func(id string) bool) error {
 
 // removeExitedOneOffs deletes the definitions that detached runs and killed clients have left.
 func (u *update) removeExitedOneOffs() error {
-	return removeOneOffs(u.cmd, u.nodes, u.current.where(func(id string, _ map[string]string) bool {
+	return removeOneOffs(u.cmd.Context(), u.nodes, u.current.where(func(id string, _ map[string]string) bool {
 		a, j := u.current.oneOffs.service(id), u.current.oneOffs.job(id)
 		return a != nil && len(a.Exited) > 0 || j != nil && len(j.ActiveRuns) == 0 && j.lastRun() != nil
 	}))

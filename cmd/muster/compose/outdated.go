@@ -21,7 +21,7 @@ func (u *update) checkOutdated() error {
 	if len(outdated.summary()) == 0 {
 		return nil
 	}
-	items, err := u.storeItems(true)
+	items, err := u.stageItems(true)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/serviceclient"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
@@ -18,13 +18,13 @@ func warnIfMoved(c *cobra.Command, before, after *marathon.App) {
 	if before == nil || after == nil || before.ContainerDigest() != after.ContainerDigest() {
 		return
 	}
-	replicas, agents := before.Instances, serviceclient.FileAgents(after)
-	if s, stopped := suspensionOf(before); stopped {
+	replicas, agents := before.Instances, after.FileAgents()
+	if s, stopped := projects.SuspensionOf(before.App); stopped {
 		replicas = s.Instances
 	}
 	left := func(agent string) bool { return !slices.Contains(agents, agent) }
 	if after.Running+after.Staged+len(after.Exited) >= replicas &&
-		slices.ContainsFunc(serviceclient.FileAgents(before), left) {
+		slices.ContainsFunc(before.FileAgents(), left) {
 		warnf(c, "%s: a container has moved to another node, and has lost its files outside volumes",
 			after.Labels[translate.ServiceLabel])
 	}

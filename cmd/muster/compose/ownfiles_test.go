@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -35,7 +36,7 @@ func TestStartWarnsOnlyIfStoppedContainerMoves(t *testing.T) {
 	for agent, moved := range map[string]bool{"a": false, "b": true} {
 		c, out := &cobra.Command{}, &strings.Builder{}
 		c.SetErr(out)
-		warnIfMoved(c, &marathon.App{App: suspended(on("a"))}, on(agent))
+		warnIfMoved(c, &marathon.App{App: projects.Suspended(on("a").App, on("a").FileAgents())}, on(agent))
 		if strings.Contains(out.String(), "has lost its files") != moved {
 			t.Errorf("got %q after a start on %s", out, agent)
 		}

@@ -1,29 +1,29 @@
 package compose
 
 import (
-	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"muster/cmd/muster/compose/storage"
-	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
-	"muster/node/frameworks/jobs"
-	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/projects/projectapi"
 	"muster/node/secrets/catalog"
 )
 
-// plan is the output of `muster compose up --dry-run`.
+// plan is the output of a dry run: the leader's plan, and what this machine would upload first.
 type plan struct {
-	Items   []catalog.SetResult         `json:"items"`   // the secrets and configs that change
-	Changes []marathon.DefinitionChange `json:"changes"` // of services and jobs
-	Runs    []string                    `json:"runs"`    // the one-time jobs that run
-	Builds  []string                    `json:"builds"`
-	Moves   []storage.Move              `json:"moves,omitempty"`  // of volumes
-	Copies  []string                    `json:"copies,omitempty"` // of local data into volumes
+	projectapi.Plan
+
+	Items  []catalog.SetResult `json:"items"` // the secrets and configs that change
+	Builds []string            `json:"builds"`
+	Moves  []storage.Move      `json:"moves,omitempty"`  // of volumes
+	Copies []string            `json:"copies,omitempty"` // of local data into volumes
 
 	Dependents []string `json:"dependents,omitempty"` // the services that restart with a dependency
 }
@@ -35,41 +35,27 @@ func (u *update) showPlan() error {
 	if err := u.checkSettings(); err != nil {
 		u.warnInLines(err.Error())
 	}
-
 	p, err := u.plan()
 	if err != nil {
 		return err
 	}
-	return output.Show(u.cmd, p, p.print)
+	return p.show(u.cmd)
 }
 
 func (u *update) plan() (p plan, err error) {
-	p.Moves, p.Dependents = u.storage.Moves, u.dependents
+	p.Moves = u.storage.Moves
+	p.Dependents = u.dependents
 	if p.Copies, err = u.describeCopies(); err != nil {
 		return p, err
 	}
 	for _, b := range u.selectedBuilds() {
 		p.Builds = append(p.Builds, b.Image)
 	}
-	if p.Items, err = u.storeItems(true); err != nil {
+	if p.Items, err = u.stageItems(true); err != nil {
 		return p, err
 	}
-	if p.Changes, err = u.serviceChanges(p.Items); err != nil {
-		return p, err
-	}
-	for _, unit := range u.units {
-		if unit.Kind != translate.Service {
-			if err := u.planJob(unit, &p); err != nil {
-				return p, err
-			}
-		} else if u.reruns(unit) {
-			p.Runs = append(p.Runs, unit.ID)
-		}
-	}
-	for _, id := range sortedKeys(u.obsolete().summary()) {
-		p.Changes = append(p.Changes, marathon.DefinitionChange{ID: id, Before: map[string]any{"id": id}})
-	}
-	return p, nil
+	p.Plan, err = u.fetchPlan()
+	return p, err
 }
 
 func (u *update) describeCopies() (lines []string, err error) {
@@ -86,49 +72,15 @@ func (u *update) describeCopies() (lines []string, err error) {
 	return lines, errors.Join(err, editErr)
 }
 
-func (u *update) planJob(unit *translate.Unit, p *plan) error {
-	digest, err := stampJob(unit, u.versions)
-	if err != nil {
+// show prints the plan, and returns its obstacles as an error.
+func (p plan) show(c *cobra.Command) error {
+	if err := output.Show(c, p, p.print); err != nil {
 		return err
 	}
-	before := u.current.job(unit.ID)
-	changed := before == nil || before.Labels[digestLabel] != digest
-	if unit.Kind == translate.OneTime && (changed || !before.completed()) {
-		p.Runs = append(p.Runs, unit.ID)
+	if p.Conflict != "" {
+		return errors.Join(preview.CheckObstacles(c, p.Changes), fmt.Errorf("the release would be rejected: %s", p.Conflict))
 	}
-	if !changed && !undigestedLabelsDiffer(unit, before.Labels) {
-		return nil
-	}
-	change := marathon.DefinitionChange{ID: unit.ID}
-	after, err := parseJob(unit.Definition)
-	if err == nil {
-		err = convert(after.comparable(), &change.After)
-	}
-	if err == nil && before != nil {
-		err = convert(before.comparable(), &change.Before)
-	}
-	p.Changes = append(p.Changes, change)
-	return err
-}
-
-// parseJob fills in the defaults of a job's definition, as the cluster does.
-func parseJob(definition map[string]any) (*job, error) {
-	fields, j := maps.Clone(definition), &job{}
-	delete(fields, "schedules")
-	text, err := json.Marshal(fields)
-	if err == nil {
-		j.Job, err = jobs.ParseJob(text)
-	}
-	return j, errors.Join(err, convert(definition["schedules"], &j.Schedules))
-}
-
-func (j *job) comparable() map[string]any {
-	labels, schedules := maps.Clone(j.Labels), []string{}
-	delete(labels, digestLabel)
-	for _, s := range j.Schedules {
-		schedules = append(schedules, s.Cron+" "+s.Timezone)
-	}
-	return map[string]any{"labels": labels, "run": j.Run, "schedules": schedules}
+	return preview.CheckObstacles(c, p.Changes)
 }
 
 func (p plan) print(out *output.Printer) {

@@ -20,77 +20,71 @@ import (
 	"muster/node/network/publish/portstatus"
 )
 
-// releaseMovedPorts stops publishing the ports that move from one service to another. The cluster would otherwise
-// reject whichever service is updated first.
-func (u *update) releaseMovedPorts() error {
-	owners := map[definition.Published]string{}
+// checkPorts waits until some nodes have opened the published ports, and with untilReady until they know a ready
+// instance. It fails if a port is closed on a node with an instance or on all nodes, and warns of any other node.
+func (u *update) checkPorts(state *deployed, untilReady bool) error {
+	var published []*marathon.App
 	for _, unit := range u.units {
-		var next struct{ Publish []definition.Published }
-		if err := convert(unit.Definition, &next); err != nil {
-			return err
-		}
-		for _, p := range next.Publish {
-			owners[p] = unit.ID
+		if a := state.service(unit.ID); a != nil && len(a.Publish) > 0 && a.Running > 0 {
+			published = append(published, a)
 		}
 	}
-	for _, a := range u.current.services {
-		kept := slices.DeleteFunc(slices.Clone(a.Publish), func(p definition.Published) bool {
-			for other, id := range owners {
-				if id != a.ID && p.Overlaps(other) {
-					return true
-				}
-			}
-			return false
-		})
-		if len(kept) < len(a.Publish) && u.obsolete().service(a.ID) == nil {
-			if err := updateService(u.cmd.Context(), u.nodes, a.ID, map[string]any{"publish": kept}); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
 
-// checkPorts waits until some nodes serve the published ports. It warns of each node that cannot open a port, and
-// returns an error if none of them can.
-func (u *update) checkPorts(state *deployed) error {
+	targets := u.selectPortTargets(published)
+	ports := make([][]portstatus.Port, len(targets))
+	var queries sync.WaitGroup
+	for i, t := range targets {
+		queries.Go(func() { ports[i] = u.awaitPorts(t, published, untilReady) })
+	}
+	queries.Wait()
+
 	var errs []error
-	for _, unit := range u.units {
-		a := state.service(unit.ID)
-		if a == nil || len(a.Publish) == 0 || a.Running == 0 {
-			continue
-		}
-		listening := slices.DeleteFunc(slices.Clone(u.targets), func(t target) bool {
-			return !slices.ContainsFunc(a.Publish, func(p definition.Published) bool { return t.opens(a, p) })
-		})
-		targets := listening[:min(len(listening), maxNodeQueries)]
-		ports := make([][]portstatus.Port, len(targets))
-		var queries sync.WaitGroup
-		for i, t := range targets {
-			queries.Go(func() { ports[i] = u.awaitPorts(t, a) })
-		}
-		queries.Wait()
+	for _, a := range published {
 		for _, p := range a.Publish {
-			var failures []string
-			for i, t := range targets {
-				if at := portIndex(ports[i], a, p); at >= 0 && ports[i][at].Error != "" {
-					failures = append(failures, t.Name+": "+ports[i][at].Error)
-				}
-			}
-			if len(failures) == 0 {
-				continue
-			}
-			text := fmt.Sprintf("services.%s.ports: %s is not open on %s", a.Labels[translate.ServiceLabel], p,
-				strings.Join(failures, "; "))
-			opening := slices.DeleteFunc(slices.Clone(listening), func(t target) bool { return !t.opens(a, p) })
-			if len(failures) >= len(opening) {
-				errs = append(errs, errors.New(text))
-			} else {
-				warnf(u.cmd, "%s", text)
-			}
+			errs = append(errs, u.checkPort(a, p, targets, ports))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// selectPortTargets returns some of the nodes that open ports of the services. It prefers those with instances.
+func (u *update) selectPortTargets(published []*marathon.App) []target {
+	var hosts, others []target
+	for _, t := range u.targets {
+		opensSome := func(a *marathon.App) bool {
+			return slices.ContainsFunc(a.Publish, func(p definition.Published) bool { return t.opens(a, p) })
+		}
+		if slices.ContainsFunc(published, t.hasInstance) {
+			hosts = append(hosts, t)
+		} else if slices.ContainsFunc(published, opensSome) {
+			others = append(others, t)
+		}
+	}
+	return slices.Concat(hosts, others)[:min(len(hosts)+len(others), maxNodeQueries)]
+}
+
+// checkPort is the part of checkPorts for one port. ports has the ports of each target.
+func (u *update) checkPort(a *marathon.App, p definition.Published, targets []target, ports [][]portstatus.Port) error {
+	var failures []string
+	isFatal := false
+	for i, t := range targets {
+		if at := portIndex(ports[i], a, p); at >= 0 && ports[i][at].Error != "" {
+			failures = append(failures, t.Name+": "+ports[i][at].Error)
+			isFatal = isFatal || t.hasInstance(a)
+		}
+	}
+	if len(failures) == 0 {
+		return nil
+	}
+
+	text := fmt.Sprintf("services.%s.ports: %s is not open on %s", a.Labels[translate.ServiceLabel], p,
+		strings.Join(failures, "; "))
+	opening := slices.DeleteFunc(slices.Clone(u.targets), func(t target) bool { return !t.opens(a, p) })
+	if isFatal || len(failures) >= len(opening) {
+		return errors.New(text)
+	}
+	warnf(u.cmd, "%s", text)
+	return nil
 }
 
 // opens reports whether the node should open one of a service's ports.
@@ -98,6 +92,10 @@ func (t target) opens(a *marathon.App, p definition.Published) bool {
 	if s, found := placement.PortSelector(a.App, p); p.Nodes == definition.AllNodes || (found && s.Matcher()(t.properties)) {
 		return true
 	}
+	return t.hasInstance(a)
+}
+
+func (t target) hasInstance(a *marathon.App) bool {
 	return slices.ContainsFunc(*a.Tasks, func(task marathon.Task) bool { return task.SlaveID == t.properties.Agent })
 }
 
@@ -107,29 +105,44 @@ func portIndex(ports []portstatus.Port, a *marathon.App, p definition.Published)
 	})
 }
 
-// awaitPorts waits a short time until a node has tried to open a service's ports and knows one of its instances. It
-// returns the node's ports, or nothing if the node cannot be queried.
-func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port) {
+// awaitPorts waits a short time until a node has tried to open the ports of the services. It returns the node's ports,
+// or nothing if the node cannot be queried.
+func (u *update) awaitPorts(t target, published []*marathon.App, untilReady bool) (ports []portstatus.Port) {
 	ctx, cancel := context.WithTimeout(u.cmd.Context(), nodeTimeout)
 	defer cancel()
-	servicePath := cli.NodePath(diagnose.ServicesPath, string(t.Peer), url.Values{"name": {netmap.ServiceName(a.ID)}})
+	query := url.Values{}
+	if len(published) == 1 {
+		query.Set("name", netmap.ServiceName(published[0].ID))
+	}
+
 	// The check is best effort: `muster network` reports the same problems.
 	_ = cli.Retry(ctx, nodeTimeout, func() (bool, error) {
 		status, err := resolve.NetworkStatus(ctx, u.nodes, string(t.Peer))
+		if err != nil {
+			return cli.IsOutage(err), err
+		}
+		ports = status.Published
+
 		var list diagnose.ServiceList
-		if err == nil {
-			ports, err = status.Published, u.nodes.GetJSON(ctx, servicePath, &list)
+		if err := u.nodes.GetJSON(ctx, cli.NodePath(diagnose.ServicesPath, string(t.Peer), query), &list); err != nil {
+			return cli.IsOutage(err), err
 		}
-		if len(list.Services) == 0 {
-			return err == nil || cli.IsOutage(err), err
-		}
-		pending := slices.ContainsFunc(a.Publish, func(p definition.Published) bool {
-			hasAddress := p.Address == "" || strings.HasPrefix(p.Address, "127.")
-			return hasAddress && t.opens(a, p) && portIndex(ports, a, p) < 0
-		})
-		return pending || list.Services[0].Ready == 0, err
+		return slices.ContainsFunc(published, func(a *marathon.App) bool {
+			isKnown := slices.ContainsFunc(list.Services, func(s diagnose.Service) bool {
+				return s.Name == netmap.ServiceName(a.ID) && (s.Ready > 0 || !untilReady)
+			})
+			return t.awaitsService(a, isKnown, ports)
+		}), nil
 	})
 	return ports
+}
+
+// awaitsService reports whether the node has yet to learn of a service whose ports it opens, or to try one of them.
+func (t target) awaitsService(a *marathon.App, isKnown bool, ports []portstatus.Port) bool {
+	return slices.ContainsFunc(a.Publish, func(p definition.Published) bool {
+		hasAddress := p.Address == "" || strings.HasPrefix(p.Address, "127.")
+		return t.opens(a, p) && (!isKnown || (hasAddress && portIndex(ports, a, p) < 0))
+	})
 }
 
 // formatPorts lists the ports on which clients outside the cluster reach a service.

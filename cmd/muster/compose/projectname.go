@@ -10,6 +10,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/node/users"
 	"muster/offers/tenant"
 )
@@ -33,7 +34,7 @@ func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name s
 	}
 	parent, _ := p.splitName()
 	project := translate.QualifiedName(parent, name)
-	if who.Group != "" && !tenant.Contains(who.Group, translate.Group(project)+"/") {
+	if who.Group != "" && !tenant.Contains(who.Group, projects.Group(project)+"/") {
 		if parent != "" {
 			return "", fmt.Errorf("permission denied: the project %s is outside your group %s", project, who.Group)
 		}
@@ -42,7 +43,7 @@ func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name s
 			return "", err
 		}
 	}
-	p.isUsersGroup = translate.Group(project) == who.Group
+	p.isUsersGroup = projects.Group(project) == who.Group
 	return project, nil
 }
 
@@ -64,9 +65,9 @@ func qualifyInGroup(ctx context.Context, nodes *client.Client, group, name strin
 	}
 
 	switch {
-	case deployed[translate.Group(below)]:
+	case deployed[projects.Group(below)]:
 		return below, nil
-	case translate.Group(sibling) == group:
+	case projects.Group(sibling) == group:
 		return sibling, nil
 	case deployed[group]: // the user probably means another project of the team, and would get a second copy
 		return "", fmt.Errorf("permission denied: you are limited to the project %s, so you cannot use %s: "+
@@ -88,7 +89,7 @@ func (p *projectFiles) checkMissing(project string) error {
 // ownsVolume reports whether a volume belongs to a project, and not to one below it.
 func ownsVolume(project string, v apitypes.Volume) bool {
 	if v.Kind == apitypes.GroupVolume {
-		return v.Owner == translate.Group(project)
+		return v.Owner == projects.Group(project)
 	}
-	return path.Dir(v.Owner) == translate.Group(project)
+	return path.Dir(v.Owner) == projects.Group(project)
 }

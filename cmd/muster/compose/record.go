@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/secretclient"
 	"muster/node/client"
+	"muster/node/frameworks/projects"
 	"muster/node/secrets/catalog"
 )
 
@@ -27,7 +28,7 @@ type recordConfig struct {
 	hidden      bool // it is unavailable, but exists
 }
 
-func recordName(project string) string { return translate.Group(project) + translate.RecordSuffix }
+func recordName(project string) string { return projects.Group(project) + translate.RecordSuffix }
 
 func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recordConfig, error) {
 	var status catalog.Status

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/projects"
 )
 
 // checkDisplaced fails if a move would stop a service that the command is not going to start again.
@@ -44,6 +46,11 @@ func (u *update) storeVolumes() error {
 	if err != nil {
 		return err
 	}
+	stopsServices := len(u.storage.Moves) > 0 || slices.ContainsFunc(edits, func(e *localEdits) bool { return len(e.changes) > 0 })
+	if stopsServices && u.conflict != "" { // no release would start them again
+		return errors.New(u.conflict)
+	}
+
 	if err := u.inventory.record.store(u.cmd.Context(), u.nodes, u.storage.Record); err != nil {
 		return err
 	}
@@ -62,8 +69,16 @@ func (u *update) moveVolumes() (err error) {
 	}
 	ctx := u.cmd.Context()
 	displaced := u.current.where(func(id string, _ map[string]string) bool { return u.storage.MustStopForMove(id) })
-	if err := remove(u.cmd, u.nodes, displaced, true); err != nil {
+	if err := u.stopUsers(projects.Down, displaced, projects.Command{}); err != nil {
 		return err
+	}
+	isMoved := func(v *storage.Volume) bool {
+		return slices.ContainsFunc(u.storage.Moves, func(m storage.Move) bool { return m.To == v.Location })
+	}
+	for _, unit := range u.units {
+		if u.storage.MustStopForMove(unit.ID) || slices.ContainsFunc(unit.Shared, isMoved) {
+			u.relocated = append(u.relocated, unit.ID)
+		}
 	}
 	u.orphans = u.orphans.where(func(id string, _ map[string]string) bool { return !u.storage.MustStopForMove(id) })
 	if err := u.inventory.completeMoves(u.cmd, u.nodes, u.storage); err != nil {

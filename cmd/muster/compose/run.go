@@ -42,7 +42,7 @@ func runCommand(files *projectFiles) *cobra.Command {
 		} else if len(on.Rows) > 1 {
 			return fmt.Errorf("the selectors match %d nodes: choose one with --node", len(on.Rows))
 		}
-		f.up.oneOff, f.up.detach = args[0], true
+		f.up.oneOff = args[0]
 		u, err := prepareUpdate(c, nodes, files, args[:1], f.up.updateFlags)
 		if err != nil {
 			return err
@@ -106,7 +106,10 @@ func (r *oneOffRun) run() (err error) {
 		return fmt.Errorf("%s has its own data on each node: choose one of %s with --node",
 			r.oneOff, output.JoinTruncated(hosts, ", "))
 	}
-	if err := r.up(r.flags.up); err != nil {
+	if err := r.provide(r.flags.up); err != nil {
+		return err
+	}
+	if err := errors.Join(r.startDependencies(), r.uncopied); err != nil {
 		return err
 	}
 	if r.current, err = fetchDeployed(r.cmd.Context(), r.nodes, r.project.Name); err != nil {

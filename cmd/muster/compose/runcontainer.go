@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"path"
 	"slices"
 	"time"
@@ -16,12 +17,16 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/taskclient"
 	"muster/isolate/session"
+	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 )
 
 // cleanupTimeout limits the removal of a one-off container, which an interrupt does not cancel.
 const cleanupTimeout = 30 * time.Second
+
+// startNotice is how long a one-off container may take to start before the command says what it waits for.
+const startNotice = 10 * time.Second
 
 // runCopy runs the command in a copy of the service or job.
 func (r *oneOffRun) runCopy() error {
@@ -39,7 +44,7 @@ func (r *oneOffRun) runCopy() error {
 	err := r.runContainer(id, oneOffLabel)
 	if err != nil || !r.flags.detach {
 		r.cleanUp(func(c *cobra.Command, d *deployed) error {
-			return removeOneOffs(c, r.nodes, d.where(func(other string, _ map[string]string) bool { return other == id }))
+			return removeOneOffs(c.Context(), r.nodes, d.where(func(other string, _ map[string]string) bool { return other == id }))
 		})
 	}
 	return err
@@ -55,7 +60,7 @@ func (r *oneOffRun) runInPlace() error {
 		if err := r.create(c.Context(), r.idleDefinition()); err != nil {
 			return err
 		}
-		return awaitStopped(c, r.nodes, d.named([]string{r.oneOff}))
+		return awaitDeployments(c.Context(), r.nodes, id)
 	})
 	return r.runContainer(id, replacedLabel)
 }
@@ -63,7 +68,7 @@ func (r *oneOffRun) runInPlace() error {
 // idleDefinition returns the file's definition as `stop` leaves it or, if it was not deployed, as `down` does.
 func (r *oneOffRun) idleDefinition() map[string]any {
 	if a := r.current.active().service(r.unit().ID); a != nil {
-		return r.unit().Idle(map[string]string{suspendedLabel: suspended(a).Labels[suspendedLabel]})
+		return r.unit().Idle(map[string]string{suspendedLabel: projects.Suspended(a.App, a.FileAgents()).Labels[suspendedLabel]})
 	}
 	d := r.unit().Idle(map[string]string{stoppedLabel: "true"})
 	for _, field := range []string{"publish", "expose", "backup"} {
@@ -80,8 +85,8 @@ func (r *oneOffRun) create(ctx context.Context, definition map[string]any) error
 		r.refreshJobImage(r.unit())
 		return createJob(ctx, r.nodes, definition)
 	}
-	_, err := putAndPull(ctx, r.nodes, r.pulls(r.unit()), definition)
-	return err
+	path := fmt.Sprintf("/v2/apps?force=true&partialUpdate=false&pull=%t", r.pulls(r.unit()))
+	return r.nodes.SendJSON(ctx, http.MethodPut, path, []any{definition}, nil)
 }
 
 // cleanUp calls undo with the project's state. A failure is only a warning, so that the command's exit code is kept.
@@ -145,9 +150,12 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	return target.RunOneOff(ctx, f.session(r.cmd, session.Run, nil))
 }
 
-// pinItems selects the current versions of a service's secrets and configs. Otherwise a new version would replace the
-// container, which kills an attached command and repeats a detached one.
+// pinItems selects the uploaded versions of the project's secrets and configs, and the current ones of all others. A
+// new version would otherwise replace the container, which kills an attached command and repeats a detached one.
 func (r *oneOffRun) pinItems(definition map[string]any) error {
+	if run, isJob := definition["run"].(map[string]any); isJob {
+		definition = run
+	}
 	for field, kind := range map[string]catalog.Kind{"secrets": catalog.Secret, "configs": catalog.Config} {
 		entries, _ := definition[field].(map[string]any)
 		if len(entries) == 0 {
@@ -162,7 +170,7 @@ func (r *oneOffRun) pinItems(definition map[string]any) error {
 			source, _ := ref["source"].(string)
 			at := slices.IndexFunc(list.Items, func(item catalog.Status) bool { return item.Name == path.Join("/", source) })
 			if at >= 0 && ref["version"] == nil {
-				ref["version"] = list.Items[at].Current
+				ref["version"] = cmp.Or(r.versions[string(kind)+":"+list.Items[at].Name], list.Items[at].Current)
 			}
 		}
 	}
@@ -177,19 +185,23 @@ func stillRuns(a *marathon.App, unit *translate.Unit) bool {
 
 // awaitContainer returns the first container of a unit when it has started.
 func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err error) {
-	progress, since := &step{Unit: &translate.Unit{Kind: unit.Kind}}, time.Now()
+	since, reported := time.Now(), ""
 	err = cli.AwaitForever(r.cmd.Context(), func() (bool, error) {
 		d, err := fetchDeployed(r.cmd.Context(), r.nodes, r.project.Name)
 		if err != nil {
 			return false, err
 		}
 		d = d.withOneOffs().where(func(id string, _ map[string]string) bool { return id == unit.ID }).active()
-		var status string
+		var status, failure string
 		if a, j := d.service(unit.ID), d.job(unit.ID); a != nil && stillRuns(a, unit) {
 			*a.Tasks = currentTasks(a)
-			status = progress.observeService(time.Now(), a)
+			status = a.Assessment.Details()
+			failure = describeFailedStart(a)
 		} else if j != nil {
-			status = progress.observeJob(j)
+			status = j.state()
+			if len(j.ActiveRuns) == 0 && j.lastRun() != nil {
+				failure = cmp.Or(j.lastRun().Message, status)
+			}
 		} else {
 			return false, fmt.Errorf("another command has stopped or replaced %s", unit.ID)
 		}
@@ -199,10 +211,10 @@ func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err e
 			}
 		}
 		switch {
-		case progress.phase >= exited:
-			return false, fmt.Errorf("%s failed to start: %s", unit.Name, cmp.Or(progress.reason, status))
-		case time.Since(since) > placementGrace && status != progress.reported:
-			progress.reported = status
+		case failure != "":
+			return false, fmt.Errorf("%s failed to start: %s", unit.Name, failure)
+		case time.Since(since) > startNotice && status != reported:
+			reported = status
 			output.Notef(r.cmd, "%s: %s", unit.Name, status)
 		}
 		return false, nil
@@ -211,4 +223,19 @@ func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err e
 		output.Notef(r.cmd, "using the data of %s on %s", r.oneOff, found.Node)
 	}
 	return found, err
+}
+
+// describeFailedStart returns why a service will not get a running container, or "".
+func describeFailedStart(a *marathon.App) string {
+	switch e, v := a.Exited.Failure(), a.Assessment.Verdict; {
+	case e != nil:
+		return fmt.Sprintf("%s (on %s)", e.Message, e.Host)
+	case len(a.Exited) >= max(a.Instances, 1):
+		return "exited with status 0"
+	case v.HasSpecificRemedy():
+		return v.Cause + "; " + v.Remedy
+	case v.Failed():
+		return v.Cause
+	}
+	return a.Quarantine
 }

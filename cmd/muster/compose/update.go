@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,11 +15,9 @@ import (
 	"muster/cmd/muster/compose/localdata"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/nodewarnings"
 	"muster/cmd/muster/secretclient"
 	"muster/node/client"
-	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 )
 
@@ -35,14 +34,17 @@ type update struct {
 	updateFlags
 	input    translate.Input
 	selected []string          // on the command line
-	versions map[string]int    // of the secrets and configs, by KIND:NAME
+	revision int               // of the project when it was read
+	conflict string            // why the leader would have rejected the release before the uploads, or ""
+	versions map[string]int    // of the secrets and configs that the release uses, by KIND:NAME
 	built    map[string]string // the pushed images, by Build.Image
 	warned   []string
 
 	uninspected    error                      // failed inspections of new images, which stop up but not plan
-	uncopied       error                      // edits that copyEdits has skipped; fails up after the rollout
+	uncopied       error                      // edits that copyEdits has skipped; fails up after the release
 	deferredImages map[string]translate.Image // by ID; see applyDeferredImages
 	dependents     []string                   // IDs; see selectDependents
+	relocated      []string                   // IDs of the units whose volumes have moved
 
 	docker    *localdata.Docker // see localDocker
 	dockerErr error
@@ -87,6 +89,9 @@ func prepareUpdate(
 		versions: map[string]int{}, built: map[string]string{},
 	}
 	project := translate.QualifiedName(in.Parent, in.Project.Name)
+	if err := nodes.GetJSON(c.Context(), projectPath(project, "revision"), &u.revision); err != nil {
+		return nil, explainMissingAPI(err)
+	}
 	if u.current, err = fetchDeployed(c.Context(), nodes, project); err != nil {
 		return nil, err
 	}
@@ -216,8 +221,9 @@ func (u *update) selectUnits(names []string) error {
 	return nil
 }
 
-// storeItems stores the secrets and configs of the selected units, and returns the results for those that change.
-func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error) {
+// stageItems uploads the secrets and configs of the selected units, and returns the results for those that change. No
+// service or job gets them before the release reaches it.
+func (u *update) stageItems(dryRun bool) (changed []catalog.SetResult, err error) {
 	for _, item := range u.project.Items {
 		key := string(item.Kind) + ":" + item.Name
 		if !slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.UsesItem(key) }) {
@@ -226,50 +232,19 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 		kept := slices.ContainsFunc(u.project.Units, func(unit *translate.Unit) bool {
 			return unit.UsesItem(key) && u.keepsDeployed(unit) // a new version would restart it
 		})
-		// For run, the rollout updates only the dependencies. Other services keep their version until the next up.
-		request := catalog.SetRequest{Files: item.Content, NoRestart: u.oneOff != ""}
+		request := catalog.SetRequest{Files: item.Content, Stage: true}
 		result, err := secretclient.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun || kept)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", item.Kind, item.Name, err)
 		}
-		u.warnOnce(result.Warnings...)
-		if u.versions[key] = result.Current; result.Changed() && !kept {
+		u.versions[key] = result.Current
+		if kept {
+			u.versions[key] = cmp.Or(result.Previous, result.Current)
+		} else if result.Changed() {
 			changed = append(changed, result)
 		}
 	}
 	return changed, nil
-}
-
-// serviceChanges has the cluster validate all services together, and returns the definitions that would change.
-// It assumes that the given changes to secrets and configs have been made.
-func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.DefinitionChange, error) {
-	var definitions []any
-	for _, unit := range u.units {
-		if err := deffile.Check(u.cmd.Context(), u.nodes, unit.Definition); err != nil {
-			return nil, err
-		}
-		if unit.Kind == translate.Service {
-			definitions = append(definitions, unit.Definition)
-		}
-	}
-	if definitions == nil {
-		return nil, nil
-	}
-	obsolete := u.obsolete()
-	for _, a := range obsolete.services { // their ports become free
-		definitions = append(definitions, stopped(a))
-	}
-	query := url.Values{"dryRun": {"true"}, "force": {"true"}, "partialUpdate": {"false"}, "embed": {"changes"}}
-	for _, item := range assumed {
-		query.Add("assume", string(item.Kind)+":"+item.Name)
-	}
-	var plan struct{ Changes []marathon.DefinitionChange }
-	err := u.nodes.SendJSON(u.cmd.Context(), http.MethodPut, "/v2/apps?"+query.Encode(), definitions, &plan)
-	if err != nil {
-		return nil, err
-	}
-	isObsolete := func(c marathon.DefinitionChange) bool { return obsolete.service(c.ID) != nil }
-	return slices.DeleteFunc(plan.Changes, isObsolete), nil
 }
 
 // obsolete returns the orphans that the update removes. A service that has become a job, or the reverse, is always

@@ -13,7 +13,7 @@ import (
 
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/projects"
 )
 
 // dockerFlags select what an update deploys and recreates.
@@ -131,25 +131,6 @@ func (u *update) recreated() (ids []string) {
 	return ids
 }
 
-// stopRecreated stops the services that the flags recreate. With a timeout, it stops all that are going to restart.
-func (u *update) stopRecreated(timeout stopTimeout) (err error) {
-	ids := u.recreated()
-	if timeout != "" {
-		if ids, err = u.restarting(); err != nil {
-			return err
-		}
-	}
-	d := u.current.withContainers().where(func(id string, _ map[string]string) bool {
-		return slices.Contains(ids, id) && slices.ContainsFunc(u.units, func(o *translate.Unit) bool { return o.ID == id })
-	})
-	return stop(u.cmd, u.nodes, d, timeout, func(a *marathon.App) *definition.App {
-		if slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.ID == a.ID && u.recreates(unit) }) {
-			return stopped(a)
-		}
-		return stoppedForRestart(a)
-	})
-}
-
 // keepsDeployed reports whether --no-recreate applies to a unit.
 func (u *update) keepsDeployed(unit *translate.Unit) bool {
 	if !u.noRecreate {
@@ -179,10 +160,7 @@ func (u *update) useDeployedDefinitions() error {
 		if u.storage.MustStopForMove(a.ID) {
 			return fmt.Errorf("--no-recreate: %s has to restart, because one of its volumes moves", unit.Name)
 		}
-		kept, replicas := a.App, unit.Definition["instances"]
-		if s, ok := suspensionOf(a); ok {
-			kept = s.resume(a)
-		}
+		kept, replicas := projects.Resumed(a.App), unit.Definition["instances"]
 		unit.Definition = nil
 		if err := convert(kept, &unit.Definition); err != nil {
 			return err

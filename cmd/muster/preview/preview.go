@@ -1,6 +1,8 @@
 package preview
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -104,4 +106,17 @@ func ConfirmChanges(c *cobra.Command, changes []marathon.DefinitionChange) error
 		effects = append(effects, change.Reach...)
 	}
 	return ConfirmStops(c, effects)
+}
+
+// CheckObstacles returns an error for the services and jobs whose deployment would fail for lack of a node.
+func CheckObstacles(c *cobra.Command, changes []marathon.DefinitionChange) error {
+	var failures []error
+	for _, change := range changes {
+		if change.Obstacle.Final() {
+			failures = append(failures, fmt.Errorf("%s: the deployment would fail: %v", change.ID, change.Obstacle))
+		} else if change.Obstacle != nil {
+			output.Notef(c, "warning: %s cannot start yet: %v", change.ID, change.Obstacle)
+		}
+	}
+	return errors.Join(failures...)
 }

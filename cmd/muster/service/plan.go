@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -63,20 +62,7 @@ func showPlan(c *cobra.Command, nodes *client.Client, definitions []any) error {
 	if err := output.Show(c, p, func(out *output.Printer) { printPlan(out, p) }); err != nil {
 		return err
 	}
-	return checkObstacles(c, p.Changes)
-}
-
-// checkObstacles returns an error for the services whose deployment would fail because no node can run them.
-func checkObstacles(c *cobra.Command, changes []marathon.DefinitionChange) error {
-	var failures []error
-	for _, change := range changes {
-		if change.Obstacle.Final() {
-			failures = append(failures, fmt.Errorf("%s: the deployment would fail: %v", change.ID, change.Obstacle))
-		} else if change.Obstacle != nil {
-			output.Notef(c, "warning: %s cannot start yet: %v", change.ID, change.Obstacle)
-		}
-	}
-	return errors.Join(failures...)
+	return preview.CheckObstacles(c, p.Changes)
 }
 
 func printPlan(out *output.Printer, p plan) {

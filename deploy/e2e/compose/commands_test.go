@@ -158,6 +158,11 @@ func TestComposeRunAndUpDoNotDisturbEachOther_Long(t *testing.T) {
 	detached := u.try("run -d web")
 	write("conf", "3")
 	write("src/f", "c")
+	if u.command("up").Run() == nil {
+		t.Error("up has succeeded, although the one-off container keeps it from copying the local change")
+	}
+	u.expect("2b", "exec web cat /conf /src/f")
+	write("src/f", "b")
 	e2e.NoError(t, u.command("up").Run())
 	u.expect("3b", "exec web cat /conf /src/f")
 	if running := u.try("ps -a -q --status running"); !strings.Contains(running, detached) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/node/frameworks/projects"
 	"muster/node/secrets/catalog"
 )
 
@@ -15,7 +16,7 @@ const RecordSuffix = "/compose/volumes"
 func OwnsConfig(name string, labels []map[string]string) bool {
 	return strings.HasSuffix(name, RecordSuffix) || slices.ContainsFunc(labels, func(l map[string]string) bool {
 		project := l[ProjectLabel]
-		return project != "" && (strings.HasPrefix(name, Group(project)+"/"+BindPrefix) ||
+		return project != "" && (strings.HasPrefix(name, projects.Group(project)+"/"+BindPrefix) ||
 			slices.Contains(SplitLabel(l[ItemsLabel]), string(catalog.Config)+":"+name))
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/offers/extension/composelabel"
 	"muster/offers/extension/nodearch"
 	"muster/offers/extension/pool"
@@ -173,8 +174,11 @@ func (s *service) takeUpdateConfig() {
 		return // muster's own default
 	}
 	u = cmp.Or(u, &types.UpdateConfig{})
-	if s.RollBack = u.FailureAction == "rollback"; s.RollBack || u.FailureAction == "pause" {
-		take(&u.FailureAction)
+	switch u.FailureAction {
+	case "rollback", "pause":
+		s.OnFailure = projects.FailureAction(take(&u.FailureAction))
+	case "continue": // it is reported as unused, because the release stops; but it must not be undone
+		s.OnFailure = projects.Pause
 	}
 	startFirst := take(&u.Order) == "start-first"
 	if startFirst && (s.global || s.persistent() || s.hostNetwork()) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"muster/node/frameworks/projects"
 )
 
 // Build describes an image that the local Docker or Podman has to build.
@@ -81,7 +83,7 @@ func (s *service) takeBuild() {
 	pairs("label", take(&c.Labels))
 	for name, context := range c.AdditionalContexts {
 		if other, ok := strings.CutPrefix(context, types.ServicePrefix); ok {
-			c.AdditionalContexts[name] = "docker-image://" + s.out.Group[1:] + "/" + idSegment(other)
+			c.AdditionalContexts[name] = "docker-image://" + s.out.Group[1:] + "/" + projects.IDSegment(other)
 		}
 	}
 	pairs("build-context", take(&c.AdditionalContexts))

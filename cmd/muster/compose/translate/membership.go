@@ -13,12 +13,6 @@ import (
 	"muster/offers/extension/composelabel"
 )
 
-// NetworkLabels lists the labels that configure a unit's networks. Nodes apply a change to running services.
-var NetworkLabels = []string{
-	composelabel.Networks, composelabel.Internal, composelabel.DNS, composelabel.Addresses, composelabel.EndpointMode,
-	composelabel.Reach,
-}
-
 // networkName returns the name that Docker gives a network. Projects with the same parent group share the networks that
 // have the same name.
 func (t *translator) networkName(key string) string {

@@ -12,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/node/netmap"
 	"muster/node/netmap/route"
 	"muster/offers/extension/composelabel"
@@ -72,7 +73,7 @@ func (s *service) addAlias(key, name string) {
 	}
 }
 
-func (s *service) segment() string { return idSegment(s.Name) }
+func (s *service) segment() string { return projects.IDSegment(s.Name) }
 
 func (s *service) hostNetwork() bool {
 	networks, _ := s.fields["networks"].([]definition.Network)
@@ -116,7 +117,7 @@ func (s *service) addDefaultHostname() {
 		return
 	}
 	const maxLength = 57 // a DNS label has 63 characters, including the replica's number
-	name := idSegment(s.Project.Name) + "-" + s.segment()
+	name := projects.IDSegment(s.Project.Name) + "-" + s.segment()
 	if len(name) > maxLength {
 		name = fmt.Sprintf("%.*s-%.4x", maxLength-9, name, sha256.Sum256([]byte(name)))
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 
 	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/node/secrets/catalog"
 )
 
@@ -113,7 +113,7 @@ func Translate(in Input) (*Project, error) {
 	name := QualifiedName(in.Parent, in.Project.Name)
 	in.Storage = cmp.Or(in.Storage, &storage.State{})
 	t := &translator{
-		Input: in, out: &Project{Name: name, Group: Group(name)},
+		Input: in, out: &Project{Name: name, Group: projects.Group(name)},
 		byName: map[string]*service{}, stored: map[string]string{},
 	}
 	if reason := definition.CheckGroupID(t.out.Group); reason != "" {
@@ -147,21 +147,6 @@ func Translate(in Input) (*Project, error) {
 
 // QualifiedName returns the name that identifies a project in the cluster: blog, or team-a/blog below a parent group.
 func QualifiedName(parent, name string) string { return strings.TrimLeft(parent+"/"+name, "/") }
-
-// Group returns the ID of a project's group, given its qualified name.
-func Group(project string) string {
-	parent, name := path.Split(project)
-	return "/" + parent + idSegment(name)
-}
-
-// idSegment converts a Compose name to a segment of a service ID.
-func idSegment(name string) string {
-	id := strings.Trim(strings.NewReplacer("_", "-", ".", "-").Replace(strings.ToLower(name)), "-")
-	if id != "" && definition.CheckID(id) != "" { // such as "tasks", which the API reserves
-		id += "-service"
-	}
-	return id
-}
 
 func (t *translator) warn(key, format string, args ...any) {
 	t.out.Warnings = appendNew(t.out.Warnings, key+": "+fmt.Sprintf(format, args...))

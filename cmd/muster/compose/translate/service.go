@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 )
 
 // extensionKey is the Compose extension that holds muster's own fields.
@@ -79,7 +80,7 @@ func (t *translator) collectServices() {
 		t.services, t.out.Units = append(t.services, s), append(t.out.Units, s.Unit)
 	}
 	for _, s := range all {
-		segment := idSegment(s.Name)
+		segment := projects.IDSegment(s.Name)
 		if other := owners[segment]; other != "" {
 			t.fail(s.key, "has the same ID as %s: the names must differ in more than case and punctuation", other)
 		}

@@ -9,6 +9,7 @@ import (
 	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/projects"
 	"muster/offers/extension/composelabel"
 	"muster/offers/extension/nodearch"
 )
@@ -18,7 +19,7 @@ const (
 	ProjectLabel = composelabel.Project
 	ServiceLabel = composelabel.Service // the name in the Compose file
 	VolumesLabel = composelabel.Volumes
-	ItemsLabel   = "muster.compose.items" // comma-separated KIND:NAME of the secrets and configs that Compose stores
+	ItemsLabel   = composelabel.Items
 	NodeLabel    = composelabel.Node
 
 	HostPathsLabel    = composelabel.HostPaths
@@ -54,7 +55,7 @@ type Unit struct {
 	Platform      string                  // from the key platform, or ""
 	Pools         []string                // node pools, from x-muster
 	GPUs          int                     // for each container
-	RollBack      bool                    // a failed update is to be rolled back
+	OnFailure     projects.FailureAction  // of its release
 	HealthyWithin time.Duration           // time after which Docker would consider a starting container unhealthy
 	PullInterval  time.Duration           // of a periodic pull_policy, or 0
 	NeverPulls    bool                    // pull_policy is never, and the image is not built
