@@ -68,7 +68,8 @@ func (w *Worker) runSetBackup(ctx context.Context, due storage.BackupStatus) {
 		set[n].Due = due.Due
 		outcomes = append(outcomes, w.outcomeOfBackup(ctx, set[n], resultOf(plans[n].volumes, r), nil))
 	}
-	if n := len(results); err != nil {
+	if err != nil {
+		n := len(results)
 		set[n].Due, set[n].Attempted = due.Due, due.Attempted
 		outcomes = append(outcomes, w.outcomeOfBackup(ctx, set[n], protection.BackupResult{}, err))
 		for _, b := range set[n+1:] {
