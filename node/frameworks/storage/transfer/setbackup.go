@@ -265,6 +265,7 @@ func (v moveAttempt) chooseCommonBackup(ctx context.Context, m storage.Move, rea
 	var lists []backups.Listing
 	var branches []protection.Branch
 	var compared []string
+	mayReturnToStart := false // the own volume has no backup from after the second in which its branch began
 	for n, b := range all {
 		store, err := v.Store(b.Backup.To, b.Backup.Secret, b.Service, b.Role)
 		if err != nil {
@@ -284,7 +285,9 @@ func (v moveAttempt) chooseCommonBackup(ctx context.Context, m storage.Move, rea
 			return m, permanent(fmt.Sprintf("%s has no verified backup in %s, and has the same writer as %s: %s",
 				names[0], m.Archive, names[1], singleVolumeAdvice))
 		}
-		if n == 0 && err != nil { // the restore reports that, or returns to the start of its branch
+		if n == 0 && errors.Is(err, backups.ErrNoneSince) {
+			mayReturnToStart = true
+		} else if n == 0 && err != nil { // the restore reports that
 			return m, nil
 		}
 		if err == nil || errors.Is(err, backups.ErrNoneSince) { // such a volume returns to the start of its branch
@@ -297,6 +300,9 @@ func (v moveAttempt) chooseCommonBackup(ctx context.Context, m storage.Move, rea
 	latest := backups.LatestCommon(lists)
 	if latest == nil {
 		latest = backups.LatestCommon(withFirstSecond(lists, branches))
+	}
+	if latest == nil && mayReturnToStart {
+		return m, nil
 	}
 	if latest == nil {
 		return m, fmt.Errorf("%s have the same writer, but %w: %s",
