@@ -86,7 +86,11 @@ func (cat *Catalog) RecordCopyList(now time.Time, agent string, listed []protect
 	for _, id := range slices.Sorted(maps.Keys(cat.volumeIndex.tracked)) {
 		vol := cat.volumes[id]
 		prefix := copyPrefix(vol.group.Group, vol.group.Name)
+		delete(vol.group.unnamed, agent)
 		for _, c := range byPrefix[prefix] {
+			if c.ID == prefix && isMountable(c) {
+				setKey(&vol.group.unnamed, agent, true)
+			}
 			if uuid := c.ID[len(prefix):]; isUUID(uuid) && c.Generation <= maxReportedGeneration {
 				vol.recordListedCopy(vol.copyWithUUID(now, instance.NoIndex, m.Node, uuid), c)
 			}

@@ -105,9 +105,14 @@ func (vol *Volume) agentProposedByJob() (agent string) {
 	return agent
 }
 
+// isMountable reports whether a listed directory is installed and not fenced.
+func isMountable(c protection.ShelvedCopy) bool {
+	return c.Installed && c.Generation == generation.Resumed(c.Generation)
+}
+
 // recordFoundDirectory notes a listed directory of the volume that tasks could mount, and that no record describes.
 func (vol *Volume) recordFoundDirectory(n *placement.Node, c protection.ShelvedCopy) {
-	if !c.Installed || c.Generation != generation.Resumed(c.Generation) {
+	if !isMountable(c) {
 		return
 	}
 	hasID := func(v VolumeSet) bool { return v.Volumes[0].ID == c.ID }

@@ -49,6 +49,8 @@ type groupVolume struct {
 	search       copySearch
 
 	listed map[string]protection.ShelvedCopy // the copies as their nodes have listed them, by instance ID
+
+	unnamed map[string]bool // the agents that have listed a directory with data that is no copy yet
 }
 
 func (cat *Catalog) loadTrackedVolume(_ string, value []byte) error {
@@ -113,6 +115,7 @@ func (vol *Volume) reconcileGroupVolume() {
 		vol.applyUsers()
 	}
 	vol.SettleDisputes(vol.now)
+	vol.adoptUnnamedDirectories()
 	vol.confirmLiveCopies()
 	vol.backups.advance(vol.now, vol)
 	search := vol.backups.describeSearch(vol)

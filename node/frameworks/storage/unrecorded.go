@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"muster/node/frameworks/definition"
@@ -91,4 +92,33 @@ func (vol *Volume) adoptUnrecordedData(found *Copy) {
 		}
 	}
 	vol.switchTo(index, found, assumed)
+}
+
+// adoptUnnamedDirectories replaces a recovered record of a copy that was never created, if other nodes have directories
+// with data. A task can write to a directory before the worker has given it an ID, so the judge never sees that one.
+// Several such directories make the volume split.
+func (vol *Volume) adoptUnnamedDirectories() {
+	if vol.recovery == nil || len(vol.group.unnamed) == 0 || !vol.bindsUsers() {
+		return
+	}
+	live := vol.onlyCopy()
+	if !live.IsProvisional() || live.trust == confirmed || vol.activeMove(live.Index) != nil {
+		return
+	}
+	_, exists := vol.group.listed[live.ID()]
+	if exists || vol.group.unnamed[live.Agent] || !vol.hasListed(live.Agent) || vol.doubtAbout(live.Index) != "" {
+		return
+	}
+
+	found := slices.DeleteFunc(slices.Sorted(maps.Keys(vol.group.unnamed)), func(agent string) bool {
+		m, known := vol.agents.ByID[agent]
+		return !known || m.Confined() // it could attract the volume's users
+	})
+	if len(found) == 0 {
+		return
+	}
+	vol.forget(live)
+	for _, agent := range found {
+		vol.adoptExistingCopy(vol.agents.ByID[agent].Node)
+	}
 }
