@@ -41,6 +41,7 @@ type State struct {
 type OtherWriter struct {
 	Framework    string
 	Service      string
+	Agent        string
 	Host         string
 	GroupVolumes []string // names in the service's group
 }

@@ -86,8 +86,8 @@ func (rec *recoverer) recordOtherWriters(inventory placement.Inventory) {
 		writes := len(i.Volumes) > 0 || len(i.WrittenGroupVolumes) > 0
 		if i.Running && writes && slices.Contains(r.OtherFrameworks, i.Framework) {
 			r.OtherWriters = append(r.OtherWriters, recovery.OtherWriter{
-				Framework: i.Framework, Service: placement.ServiceOf(i.Instance), Host: inventory.Node.Host,
-				GroupVolumes: i.WrittenGroupVolumes,
+				Framework: i.Framework, Service: placement.ServiceOf(i.Instance), Agent: inventory.Node.Agent,
+				Host: inventory.Node.Host, GroupVolumes: i.WrittenGroupVolumes,
 			})
 		}
 	}

@@ -72,6 +72,9 @@ func (vol *Volume) describeOtherWriter() string {
 		if w.Service != vol.id && !slices.ContainsFunc(w.GroupVolumes, isThis) {
 			continue
 		}
+		if vol.agents.IsGone(w.Agent) { // its tasks count as stopped, like those of this scheduler
+			continue
+		}
 
 		why := fmt.Sprintf("may still be in use on %s, by a task of an unknown framework: run `muster framework rm %s`, "+
 			"and when that task has stopped, `muster cluster recovery discard %s`",
