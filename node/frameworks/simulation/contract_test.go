@@ -42,6 +42,7 @@ func TestSimulatedNodeRespondsLikeTheRealServer(t *testing.T) {
 		"standby copy":           (*contract).testStandbyCopy,
 		"diverged copy":          (*contract).testDivergedCopy,
 		"damaged copy":           (*contract).testDamagedCopy,
+		"deleted source":         (*contract).testDeletedSource,
 		"delayed writer":         (*contract).testDelayedWriter,
 		"backup and restore":     (*contract).testBackupAndRestore,
 		"archive of a write set": (*contract).testArchiveOfWriteSet,
@@ -268,6 +269,25 @@ func (c *contract) testDamagedCopy() {
 	compare.Compare = true
 	c.pass(succeeds, dataVolume, dataVolume, compare)
 	c.call(succeeds, c.target, dataVolume, verify)
+}
+
+func (c *contract) testDeletedSource() {
+	c.arrange(succeeds, c.source, firstCopy, wire.Adopt, 1)
+	c.source.disk(firstCopy).write(1)
+	c.arrange(succeeds, c.target, secondCopy, wire.Create, 1)
+	c.pass(succeeds, firstCopy, secondCopy, follow(1))
+
+	r := follow(2)
+	r.Ticket = "ticket"
+	r.Peer = c.source.peer()
+	r.Sources = []wire.Volume{firstCopy}
+	export := c.open(c.source, firstCopy, wire.Request{Operation: wire.Publish, Peer: c.target.peer(), Ticket: r.Ticket})
+	defer export.Close()
+	r.Lineages = c.await(succeeds, export).Lineages
+
+	c.arrange(succeeds, c.source, firstCopy, wire.Discard, 1)
+	c.call(transient, c.target, secondCopy, r)
+	c.equal("data", c.target.disk(secondCopy).read(), 1)
 }
 
 func (c *contract) testDelayedWriter() {

@@ -369,6 +369,9 @@ func (c *volumeCall) checkReadable() error {
 	if c.Stopped && c.isInUse() {
 		return errInUse
 	}
+	if slices.ContainsFunc(c.volumes, func(v *volume) bool { return c.node.findVolume(v.role, v.id) != v }) {
+		return errors.New("the volume has disappeared while it was being copied")
+	}
 	return nil
 }
 
