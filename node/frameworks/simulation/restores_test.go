@@ -248,7 +248,7 @@ func (w *world) changeCopy(st step) {
 		if st.op == "wipe-copy" {
 			w.instanceWiped(v.Instance)
 			w.giveUpCopies(v.Service, v.CopyOf)
-			return s.Storage().WipeVolumes(b.now, v.Instance, w.machines())
+			return w.wipeCopy(b.now, v)
 		}
 		index := st.number(2)
 		if v.GroupVolume != "" { // its copies cannot change their index
@@ -256,6 +256,26 @@ func (w *world) changeCopy(st step) {
 		}
 		return w.attachCopy(b.now, v, restore.AttachRequest{Index: index, SingleVolume: isSingleVolume(st)})
 	})
+}
+
+// wipeCopy runs `muster volume rm COPY`. If a conflict offers that copy of a group volume as the current data, the user
+// gives up its writes.
+func (w *world) wipeCopy(now time.Time, v storage.VolumeSet) error {
+	offersCopy := func(d recovery.Difference) bool {
+		return d.ID == recovery.DifferenceID(recovery.Conflict, v.Instance)
+	}
+	isDisputed := v.GroupVolume != "" && slices.ContainsFunc(w.scheduler().Differences(w.machines()), offersCopy)
+	if err := w.scheduler().Storage().WipeVolumes(now, v.Instance, w.machines()); err != nil || !isDisputed {
+		return err
+	}
+
+	id := v.Volumes[0].ID
+	for _, n := range w.nodes {
+		if c := n.groups.find(id); c != nil && slices.Contains(c.content, w.groupLine(keyOf(id), v.Host).head) {
+			w.waiveGroupVolume(keyOf(id), v.Host)
+		}
+	}
+	return nil
 }
 
 // attachCopy runs `muster volume recover COPY`.
