@@ -166,6 +166,7 @@ func (w *world) finishData() {
 		w.wipeLost()
 		w.removeLostAgents()
 		w.reuniteProject()
+		w.restoreGlobalMode()
 		w.followObstacles()
 		for _, id := range w.serviceIDs {
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)
@@ -181,6 +182,25 @@ func (w *world) finishData() {
 	if w.scenario.has("standby") {
 		w.logf("> everything is deleted")
 		w.await("cleanup", w.deleteAllData)
+	}
+}
+
+// restoreGlobalMode runs the file of a global service again, if it has become replicated and its volume is split.
+// A held deletion leaves a stopped service, which has no mode, and the user may have scaled that up.
+func (w *world) restoreGlobalMode() {
+	if !w.oracle.restored || len(w.scheduler().Storage().SplitVolumes()) == 0 {
+		return
+	}
+	for _, st := range slices.Backward(w.scenario.steps) {
+		if st.op != "run" || !strings.Contains(st.body, `"mode":"global"`) {
+			continue
+		}
+		var app struct{ ID string }
+		mustDecode(st.body, &app)
+		if a := w.scheduler().App(app.ID); a != nil && !a.IsGlobal() {
+			w.runServices(st)
+			return
+		}
 	}
 }
 
