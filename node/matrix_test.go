@@ -18,6 +18,13 @@ import (
 // TestAccessMatrix_Long tries every declared route and operator call as every kind of user and node.
 func TestAccessMatrix_Long(t *testing.T) {
 	c := startMatrixCluster(t)
+	c.asAdmin(`PUT /muster/v1/projects/bank/ledger {"units":[{"kind":"service","definition":{"id":"/bank/ledger/db",
+		"cmd":"` + confidential + `","instances":0,
+		"labels":{"muster.compose.project":"bank/ledger","muster.compose.service":"db"}}}],"message":"` + confidential + `"}`)
+	eventually(t, "the release to succeed", func() bool {
+		return strings.Contains(c.asAdmin("GET /muster/v1/projects/bank/ledger"), `"current":1`)
+	})
+
 	entries, rows, variables := c.declaredEntries(), readMatrix(t), c.variables()
 	for _, entry := range slices.Sorted(maps.Keys(entries)) {
 		if !slices.ContainsFunc(rows, func(r matrixRow) bool { return r.entry == entry }) {
@@ -67,7 +74,7 @@ func newMatrix(c *matrixCluster) matrix {
 func (m matrix) describeCluster() (text string) {
 	for _, path := range []string{
 		"/muster/v1/secrets", "/muster/v1/configs", "/muster/v1/users", "/muster/v1/tokens", "/v2/apps", "/v1/jobs",
-		"/tasks", "/quota", "/weights", "/maintenance/schedule", "/slaves",
+		"/tasks", "/quota", "/weights", "/maintenance/schedule", "/slaves", "/muster/v1/projects",
 	} {
 		text += m.asAdmin("GET " + path)
 	}
