@@ -212,7 +212,7 @@ func TestComposeHostIsTheContainersNode_Long(t *testing.T) {
 	}
 	s.expectInContainer("host/clock", "shop2", "echo runs", "runs")
 
-	s.cloud.CLI(s.write(userOfShare, "up", "--detach")...)
+	s.cloud.CLI(s.write(userOfShare, "up", "--wait=false")...)
 	s.cloud.AwaitOutput("service show late/db", e2e.Succeeds, "/var/lib/nas is not mounted")
 	e2e.NoError(t, s.shop1.Shell("mount -t tmpfs none /var/lib/nas; echo shared >/var/lib/nas/file"))
 	s.cloud.AwaitOutput("service exec late/db -- cat /nas/file", e2e.Succeeds, "shared")
