@@ -166,13 +166,17 @@ func (r *request) deploy(propose func(*projects.Project, projects.Cluster) (*pro
 	if err != nil {
 		return err
 	}
+	assumed := r.URL.Query()["assume"]
+	if len(assumed) > 0 && !feature.IsDryRun(r.Request) {
+		return feature.Errorf(http.StatusBadRequest, "assume: got %.300q, but only a dry run accepts it", assumed[0])
+	}
 	identity := projects.Request{Caller: r.caller, IfRevision: revision}
 	check := func(p *projects.Project, c projects.Cluster) (*projects.Proposal, *review, error) {
 		proposal, err := propose(p, c)
 		if err != nil {
 			return nil, nil, err
 		}
-		result, err := r.leader.check(r.Context(), r.caller, c, proposal)
+		result, err := r.leader.check(r.Context(), r.caller, c, proposal, assumed)
 		if err != nil {
 			return nil, nil, err
 		}

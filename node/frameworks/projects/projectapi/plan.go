@@ -28,13 +28,17 @@ type review struct {
 	warnings  []string        // Warning headers
 }
 
-// check has the schedulers validate and authorize a proposal, as if its items were current. Nothing changes.
-func (f *Feature) check(ctx context.Context, caller projects.Caller, c projects.Cluster, pr *projects.Proposal) (*review, error) {
+// check has the schedulers validate and authorize a proposal, as if its items were current, and as if the items in
+// external existed. Nothing changes.
+func (f *Feature) check(
+	ctx context.Context, caller projects.Caller, c projects.Cluster, pr *projects.Proposal, external []string,
+) (*review, error) {
 	out := &review{changes: []marathon.DefinitionChange{}, redefined: map[string]bool{}}
 	assumed, err := f.checkItems(ctx, caller, c, pr.Items)
 	if err != nil {
 		return nil, err
 	}
+	assumed = append(assumed, external...)
 	if err := f.checkServices(ctx, caller, pr, assumed, out); err != nil {
 		return nil, err
 	}
