@@ -83,6 +83,9 @@ func (p plan) show(c *cobra.Command) error {
 	return preview.CheckObstacles(c, p.Changes)
 }
 
+// hasEdits reports whether a definition, a secret, a config or a volume changes.
+func (p plan) hasEdits() bool { return len(p.Items)+len(p.Changes)+len(p.Copies)+len(p.Moves) > 0 }
+
 func (p plan) print(out *output.Printer) {
 	for _, item := range p.Items {
 		switch {
@@ -111,7 +114,7 @@ func (p plan) print(out *output.Printer) {
 			out.Line("run job %s", id)
 		}
 	}
-	if len(p.Items)+len(p.Changes)+len(p.Runs)+len(p.Copies) == 0 {
+	if !p.hasEdits() && len(p.Runs) == 0 {
 		out.Line("no changes")
 	}
 	for _, name := range p.Builds {

@@ -17,6 +17,9 @@ import (
 
 // splitName splits --project-name, which is [GROUP/]NAME. The parent is absolute, or empty if there is no GROUP.
 func (p *projectFiles) splitName() (parent, name string) {
+	if p.name == "" {
+		return p.parent, ""
+	}
 	parent, name = path.Split(p.name)
 	group := "/" + strings.Trim(parent, "/")
 	if parent == "" || name == "" || definition.CheckGroupID(group) != "" {

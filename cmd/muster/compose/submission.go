@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -62,7 +63,8 @@ func (u *update) fetchPlan() (plan projectapi.Plan, _ error) {
 	if err != nil {
 		return plan, err
 	}
-	return plan, u.submit(u.cmd.Context(), sub, "&dryRun=true", &plan)
+	query := url.Values{"dryRun": {"true"}, "assume": u.assumed}
+	return plan, u.submit(u.cmd.Context(), sub, "&"+query.Encode(), &plan)
 }
 
 // submit sends a submission. It fails if another command has changed the project since prepareUpdate has read it,

@@ -166,7 +166,7 @@ func (u *update) confirm() error {
 	}
 	u.conflict = plan.Conflict
 
-	if u.oneOff == "" {
+	if u.oneOff == "" && !u.isConfirmed {
 		if err := preview.ConfirmChanges(u.cmd, plan.Changes); err != nil {
 			return err
 		}

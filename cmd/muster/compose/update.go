@@ -38,7 +38,6 @@ type update struct {
 	conflict string            // why the leader would have rejected the release before the uploads, or ""
 	versions map[string]int    // of the secrets and configs that the release uses, by KIND:NAME
 	built    map[string]string // the pushed images, by Build.Image
-	warned   []string
 
 	uninspected    error                      // failed inspections of new images, which stop up but not plan
 	uncopied       error                      // edits that copyEdits has skipped; fails up after the release
@@ -62,6 +61,12 @@ type updateFlags struct {
 	pull                           string // overrides pull_policy for this command
 	overwrite                      []string
 	dockerFlags
+
+	// Only `muster apply` presets these.
+	prune       bool     // see Source
+	assumed     []string // see Source
+	warned      []string // the warnings that have been printed
+	isConfirmed bool     // the user has agreed to the instances that stop
 }
 
 func (f *updateFlags) add(c *cobra.Command) {
@@ -106,6 +111,9 @@ func prepareUpdate(
 	}
 	in.Deployed, in.Undisturbed, in.ImageVolumes = u.current.summary(), u.current.mayLackVolumes(), map[string][]string{}
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
+		if slices.Contains(flags.assumed, string(kind)+":"+name) {
+			return true
+		}
 		return !cli.HasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
 	in.Images = map[string]translate.Image{}
@@ -250,8 +258,10 @@ func (u *update) stageItems(dryRun bool) (changed []catalog.SetResult, err error
 // obsolete returns the orphans that the update removes. A service that has become a job, or the reverse, is always
 // removed. So is one whose volume moves to another service.
 func (u *update) obsolete() *deployed {
+	stateless := u.orphans.withVolumes(false).summary()
 	return u.orphans.where(func(id string, labels map[string]string) bool {
-		return u.removeOrphans || u.storage.MustStopForMove(id) ||
+		_, isStateless := stateless[id]
+		return u.removeOrphans || (u.prune && isStateless) || u.storage.MustStopForMove(id) ||
 			slices.ContainsFunc(u.units, func(unit *translate.Unit) bool {
 				return unit.Name == labels[translate.ServiceLabel]
 			})

@@ -40,16 +40,29 @@ func (s *session) execute(kinds []kind, p *plan) error {
 		}
 	}
 	if !cli.Waits(s.cmd) {
-		return nodeStore{s}.removeLabels(p, len(p.filter(s.serviceKind(), update)) > 0)
+		if _, err := s.deployProjects(p); err != nil {
+			return err
+		}
+		isUpdating := slices.ContainsFunc(p.Changes, func(c change) bool {
+			return c.Action == update && (c.Kind == "service" || c.Kind == projectNoun)
+		})
+		return nodeStore{s}.removeLabels(p, isUpdating)
 	}
 	unfinished, err := s.awaitDeployments(p)
 	if err == nil {
 		err = s.checkServices(p)
 	}
-	if err == nil {
-		err = nodeStore{s}.removeLabels(p, unfinished)
-	}
 	if err != nil {
+		return err
+	}
+
+	// Projects come last, because their migrations may need any other object.
+	isReleasing, err := s.deployProjects(p)
+	if err != nil {
+		return err
+	}
+	unfinished = unfinished || isReleasing
+	if err := (nodeStore{s}).removeLabels(p, unfinished); err != nil {
 		return err
 	}
 	for _, k := range slices.Backward(kinds) {

@@ -61,6 +61,10 @@ func (s *session) showPlan(kinds []kind, prune bool) (*plan, error) {
 	s.files = files
 	p, err := newPlan(kinds, files, prune)
 	if err == nil {
+		err = s.addProjects(p, prune)
+	}
+	if err == nil {
+		p.keepUsed()
 		err = s.addReach(p)
 	}
 	if err != nil {
@@ -104,7 +108,7 @@ func applyCommand() *cobra.Command {
 		if err := s.confirmSelectors(kinds, p); err != nil {
 			return err
 		}
-		if err := preview.ConfirmStops(s.cmd, p.Reach); err != nil {
+		if err := preview.ConfirmStops(s.cmd, p.allReach()); err != nil {
 			return err
 		}
 		if err := cli.ApproveEffects(s.cmd, p.destructiveEffects()...); err != nil {
@@ -113,10 +117,11 @@ func applyCommand() *cobra.Command {
 		return s.execute(kinds, p)
 	})
 	c.Long = `Creates and updates the objects that DIR defines, and waits until the services are ready. DIR has the
-layout that "muster export" writes.
+layout that "muster export" writes. Each Compose project in DIR/projects/NAME is then deployed as a
+release, as by "muster compose up".
 
 --prune then removes the objects that no file defines, for each kind that has a subdirectory. It never
-removes a service with persistent volumes, or the objects of Compose projects and Kubernetes clusters.
+removes a service with volumes, a whole Compose project, or the objects of Kubernetes clusters.
 
 --dry-run validates the definitions, and shows how they differ from the cluster. The exit status is 0 if
 there are no differences, 2 if there are, and 1 after an error.`

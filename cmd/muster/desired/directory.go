@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/compose"
 	"muster/cmd/muster/deffile"
 )
 
@@ -24,11 +25,17 @@ func readDirectory(dir string, kinds []kind) (map[string][]declaration, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, e := range entries { // first, because the project's own directories would look like misplaced definitions
+		if compose.IsProjectFile(e.Name()) {
+			return nil, errMisplacedProject(filepath.Join(dir, e.Name()))
+		}
+	}
+
 	var names []string
 	for _, k := range kinds {
 		names = append(names, k.dir)
 	}
-	all, expected := map[string][]declaration{}, strings.Join(names, ", ")
+	all, expected := map[string][]declaration{}, strings.Join(append(names, projectsDir), ", ")
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name())
 		switch at := slices.Index(names, e.Name()); {
@@ -37,6 +44,8 @@ func readDirectory(dir string, kinds []kind) (map[string][]declaration, error) {
 				return nil, err
 			}
 		case isIgnored(e.Name()), e.Name() == filesDir:
+		case e.Name() == projectsDir:
+			all[projectsDir] = nil // see findProjects
 		case e.IsDir(), isDefinitionFile(e.Name()):
 			return nil, fmt.Errorf("%s is unexpected: definitions belong in the subdirectories %s, and other files in %s",
 				name, expected, filesDir)
@@ -46,6 +55,11 @@ func readDirectory(dir string, kinds []kind) (map[string][]declaration, error) {
 		return nil, fmt.Errorf("%s has none of the subdirectories %s: `muster export DIR` creates them", dir, expected)
 	}
 	return all, nil
+}
+
+func errMisplacedProject(name string) error {
+	return fmt.Errorf("%s is a Compose file: move it with its other files to %s/NAME, or run `muster compose up`",
+		name, projectsDir)
 }
 
 func isDefinitionFile(name string) bool {
@@ -96,6 +110,9 @@ func (k kind) readFile(name string) (all []declaration, err error) {
 	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%s defines no %s: delete the file if that is intended", name, k.noun)
+	}
+	if compose.IsProjectFile(filepath.Base(name)) && list[0].Fields["services"] != nil {
+		return nil, errMisplacedProject(name)
 	}
 	if problems := k.schema.DescribeUnknownFields(list); len(problems) > 0 {
 		return nil, errors.New(strings.Join(problems, "\n"))

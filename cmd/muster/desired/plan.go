@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
 	"muster/node/frameworks/reach"
@@ -33,7 +34,9 @@ type change struct {
 	After  any    `json:"after,omitempty"`
 
 	MovedTags []string `json:"movedTags,omitempty"` // see marathon.DefinitionChange
+	Release   any      `json:"release,omitempty"`   // for a project, instead of Before and After
 
+	draft   *compose.Draft // for a project
 	reach   []reach.Effect // from the dry run of a service
 	request any            // for store.apply
 	object  object         // for store.remove
@@ -46,8 +49,9 @@ type plan struct {
 	Changes []change       `json:"changes"`
 	Reach   []reach.Effect `json:"reach,omitzero"`
 
-	defined map[string]bool // the objects that a file defines, such as "service /web"
-	matched map[string]int  // how many of them exist, by kind
+	defined map[string]bool  // the objects that a file defines, such as "service /web"
+	matched map[string]int   // how many of them exist, by kind
+	drafts  []*compose.Draft // of all projects, because one without differences may have to build its images
 }
 
 // destructiveEffects describes for cli.Approve the removals that stop work or delete data.
@@ -55,6 +59,11 @@ func (p *plan) destructiveEffects() (effects []string) {
 	for _, c := range p.Changes {
 		if c.Action == remove && slices.Contains([]string{"service", "job", "config"}, c.Kind) {
 			effects = append(effects, "delete the "+c.String())
+		}
+	}
+	for _, d := range p.drafts {
+		for _, id := range d.Removed {
+			effects = append(effects, fmt.Sprintf("delete the %s %s", nounOf(id), id))
 		}
 	}
 	return effects
@@ -78,7 +87,6 @@ func newPlan(kinds []kind, files map[string][]declaration, prune bool) (*plan, e
 			p.addRemovals(k, objects)
 		}
 	}
-	p.keepUsed()
 	return p, nil
 }
 
@@ -162,6 +170,12 @@ func (p *plan) checkRemovals(kinds []kind) error {
 				"--allow-mass-removal", n, output.Count(n+p.matched[k.noun], k.noun))
 		}
 	}
+	for _, d := range p.drafts {
+		if n := len(d.Removed); n > max(1, len(d.Units)) {
+			return fmt.Errorf("pruning would remove %d of the %d services and jobs of the project %s: check its files, "+
+				"or apply with --allow-mass-removal", n, n+len(d.Units), d.Project)
+		}
+	}
 	return nil
 }
 
@@ -181,6 +195,9 @@ func (p *plan) print(out *output.Printer) {
 			out.Line("- %s", c.String())
 		case keep:
 			out.Line("! %s is in no file, but is kept: %s", c.String(), c.Reason)
+		}
+		if c.draft != nil {
+			printProject(out, c.draft)
 		}
 	}
 	preview.Print(out, p.Reach)

@@ -5,11 +5,18 @@ import (
 	"slices"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/services/marathon"
 	"muster/offers/tenant"
 )
 
-// willUse reports whether the new definition of a service or job needs the object of another change.
+// willUse reports whether the new definition of a service, job or project needs the object of another change.
 func (c change) willUse(other change) bool {
+	if c.draft != nil {
+		return slices.ContainsFunc(c.draft.Changes, func(member marathon.DefinitionChange) bool {
+			return change{Kind: nounOf(member.ID), ID: member.ID, After: member.After}.willUse(other)
+		})
+	}
+
 	fields, defined := c.After.(map[string]any)
 	if !defined || c.Kind != "service" && c.Kind != "job" {
 		return false
