@@ -158,7 +158,7 @@ func (vol *Volume) locateLiveCopies() (newlyLost []*Copy) {
 			gone = vol.agents.Gone()
 		}
 		switch lost := !known && (gone[live.Agent] || vol.successorOf(live) != ""); {
-		case live.IsProvisional() && vol.group.unused:
+		case vol.isAbandoned(live):
 			vol.forget(live)
 		case lost && !live.IsLost() && vol.volumeIndex.jobsVersion != 0:
 			live.creation = created
@@ -170,6 +170,12 @@ func (vol *Volume) locateLiveCopies() (newlyLost []*Copy) {
 		live.unreachable = !known || m.State == agents.Unreachable
 	}
 	return newlyLost
+}
+
+// isAbandoned reports whether a provisional copy was meant for users that have been deleted. That excludes the copy of
+// a new writer, which adoptLiveCopies would add again.
+func (vol *Volume) isAbandoned(live *Copy) bool {
+	return live.IsProvisional() && vol.group.unused && !slices.Contains(vol.agentsWithData(), live.Agent)
 }
 
 // dropDispensableCopies forgets the newly lost copies of an unprotected volume if all its writers are to start empty.
