@@ -284,7 +284,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/projects/projectapi":   {"node/frameworks/apierror", "node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/placement", "node/frameworks/projects", "node/frameworks/services", "node/lib/elements", "node/problems", "node/secrets/catalog", "offers/acl", "offers/extension/composelabel", "offers/mesos", "offers/registry"},
 	"node/frameworks/jobs/cron":             {},
 	"node/frameworks/jobs/results":          {"node/agent/sandbox", "node/agent/state", "node/frameworks/groups", "node/frameworks/placement", "isolate", "offers/acl", "offers/mesos", "offers/tenant", "p2p/host"},
-	"node/frameworks/jobs/metronome":        {"node/lib/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
+	"node/frameworks/jobs/metronome":        {"offers/extension/composelabel", "node/lib/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":               {"node/lib/duplex", "node/recordio", "offers/mesos"},
 	"node/frameworks/variables": {"offers/acl", "offers/mesos", "offers/registry", "node/users"},

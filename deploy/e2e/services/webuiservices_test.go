@@ -158,16 +158,20 @@ func (o *visitor) continuesSweep() {
 	o.must(o.WaitForText("result", "seed 1"))
 }
 
-// usesPhone checks that the pages fit a phone's screen.
 func (o *visitor) usesPhone() {
-	screen := map[string]any{"width": 375, "height": 700, "deviceScaleFactor": 1, "mobile": false}
-	o.must(o.DevTools("Emulation.setDeviceMetricsOverride", screen, nil))
-	for page, loaded := range map[string]string{
+	o.checkFitsPhone(map[string]string{
 		"": ".tile", "services": "td", "service/shop/web": "td", "service/shop/web?tab=versions": ".diff",
 		"service/shop/web?tab=edit": "textarea", "job/report": "td", "job/sweep": ".items",
 		"job/sweep?tab=logs": ".output", "nodes": "td", "sites": ".site", "events": "td",
 		"savings": "td", "tasks": "td", "quorum": "td",
-	} {
+	})
+}
+
+// checkFitsPhone checks that pages fit a phone's screen. The map has a selector for the data of each page.
+func (o *visitor) checkFitsPhone(pages map[string]string) {
+	screen := map[string]any{"width": 375, "height": 700, "deviceScaleFactor": 1, "mobile": false}
+	o.must(o.DevTools("Emulation.setDeviceMetricsOverride", screen, nil))
+	for page, loaded := range pages {
 		o.visit(page)
 		o.must(o.WaitForElement(loaded))
 		var fits bool

@@ -157,6 +157,7 @@ func TestQuarantinedJobShowsItsProblem(t *testing.T) {
 	const problem = `"problem":"the stored definition cannot be decoded`
 	f.expect("GET /v1/jobs", "", 200, problem)
 	f.expect("GET /muster/v1/browse/jobs", "", 200, problem)
+	f.expect("GET /muster/v1/browse/jobs?project=shop", "", 200, `"total":0`)
 	f.expect("POST /v1/jobs/a/runs", "", 201, "the job is quarantined")
 	f.expect("PUT /v1/jobs/a", `{`+run+`}`, 200, `"schedules":[]}`)
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/api/listing"
 	"muster/node/frameworks/jobs"
+	"muster/offers/extension/composelabel"
 )
 
 // summary is one entry of the job list in the web UI. Times are Unix seconds.
@@ -67,7 +68,7 @@ func severity(j summary) float64 {
 	return float64(slices.Index([]bool{j.Problem != "", j.State == "failed", j.State == "runs", true}, true))
 }
 
-// listSummaries serves the job list of the web UI.
+// listSummaries serves the job list of the web UI. With project=NAME, it lists only those of a Compose project.
 func listSummaries(r *request) (int, any, error) {
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {
@@ -84,7 +85,11 @@ func listSummaries(r *request) (int, any, error) {
 		return 0, nil, err
 	}
 	l, states := &listing.List{States: map[string]int{}}, q.Filter("state")
+	projects := q.Filter("project")
 	for _, v := range r.visibleJobs() {
+		if !projects.Matches(v.Labels[composelabel.Project]) {
+			continue
+		}
 		l.Total++
 		if !q.Matches(v.ID) {
 			continue

@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
+	"muster/offers/extension/composelabel"
 )
 
 // summary is a service's entry in the web UI's lists. It is small because there may be thousands of services.
@@ -30,7 +31,7 @@ type summary struct {
 }
 
 // summaries handles GET /muster/v1/browse/services. With by=condition, it counts and filters the services by their
-// condition instead of their state.
+// condition instead of their state. With project=NAME, it lists only those of a Compose project.
 func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {
@@ -48,9 +49,10 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	}
 	machines, holders := a.machines(r.Context()), a.holders(r)
 	l, ids, states, rows := &listing.List{States: map[string]int{}}, q.Filter("id"), q.Filter("state"), []summary{}
+	projects := q.Filter("project")
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for one := range s.Summaries(now) {
-			if !a.grant(r).Covers(one.App.ID) {
+			if !a.grant(r).Covers(one.App.ID) || !projects.Matches(one.App.Labels[composelabel.Project]) {
 				continue
 			}
 			l.Total++

@@ -10,6 +10,7 @@ interface Props {
   danger?: boolean;
   primary?: boolean;
   disabled?: boolean;
+  blocked?: boolean; // the dialog opens, but cannot be confirmed
   wide?: boolean; // the dialog needs room for a diff
   after?: string; // label after success; if set, the action can be performed only once
   question?: string; // title of the confirmation dialog; no dialog if unset
@@ -73,7 +74,7 @@ export function Act(p: Props) {
             <button type="button" onClick={() => dialog.current?.close()}>
               {p.dismiss ?? "Cancel"}
             </button>
-            <button class={kind ?? "primary"} disabled={busy || p.disabled}>
+            <button class={kind ?? "primary"} disabled={busy || p.disabled || p.blocked}>
               {p.sure}
             </button>
           </form>

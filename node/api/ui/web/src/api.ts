@@ -157,6 +157,9 @@ export interface Polled<T> {
   failure?: Failure;
 }
 
+/** never is the polling interval for data that does not change. */
+export const never = 2 ** 30;
+
 /** usePoll polls path. A response that equals the previous one does not cause a render. */
 export function usePoll<T>(path: string | null, every = 2000, parse: (text: string) => T = JSON.parse): Polled<T> {
   const [result, set] = useState<Polled<T> & { path?: string }>({});

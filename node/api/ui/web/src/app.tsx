@@ -19,6 +19,8 @@ import { Oversubscription } from "./oversubscription";
 import { Overview } from "./overview";
 import { Clock, Pending } from "./parts";
 import { useHealth, type Health } from "./problems";
+import { OneProject } from "./projects/project";
+import { Projects } from "./projects/projects";
 import { Quorum } from "./quorum";
 import { Groups } from "./groups";
 import { OneRole, Roles } from "./roles";
@@ -43,6 +45,10 @@ function view([page = "", ...rest]: string[], health: Health): ComponentChildren
   switch (page) {
     case "":
       return <Overview health={health} />;
+    case "projects":
+      return <Projects />;
+    case "project":
+      return <OneProject name={rest.join("/")} />;
     case "services":
       return <Services />;
     case "service":
@@ -138,7 +144,8 @@ function Page() {
   const address = path.join("/");
   const previous = useRef(address);
   useEffect(() => {
-    const name = path[0] === "service" ? address.slice("service".length) : path.at(-1);
+    const below = path.slice(1).join("/");
+    const name = path[0] === "service" ? "/" + below : path[0] === "project" ? below : path.at(-1);
     document.title = name ? `${taskName(name)} · muster` : "muster";
     scrollTo(0, 0);
     if (previous.current !== address) main.current?.focus({ preventScroll: true }); // screen readers start at the new page

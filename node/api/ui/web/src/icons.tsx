@@ -1,6 +1,7 @@
 // Line icons on a grid of 16 × 16. They are decorative: each one has a text next to it.
 const paths = {
   overview: "M2 2h5v6H2zM9 2h5v3H9zM9 7h5v7H9zM2 10h5v4H2z",
+  projects: "M8 2l6.5 3L8 8 1.5 5zM1.5 8L8 11l6.5-3M1.5 11L8 14l6.5-3",
   services: "M8 1.5l6 3v7l-6 3-6-3v-7zM2 4.5l6 3 6-3M8 7.5v7",
   jobs: "M8 2a6 6 0 100 12A6 6 0 008 2zM8 4.5V8l2.5 1.5",
   groups: "M8 2a6 6 0 100 12A6 6 0 008 2zM8 2v6h6M8 8l-4.2 4.2",

@@ -80,6 +80,7 @@ export function Navigation({
       >
         {links([
           { title: "Overview", pages: [""], icon: "overview", badge: problems },
+          { title: "Projects", pages: ["projects", "project"], icon: "projects" },
           { title: "Services", pages: ["services", "service", "new-service"], icon: "services" },
           { title: "Jobs", pages: ["jobs", "job", "new-job"], icon: "jobs" },
           { title: "Groups", pages: ["groups"], icon: "groups" },

@@ -40,6 +40,8 @@ const busy = [
   "relayed",
   "connecting",
   "orphaned",
+  "undoing",
+  "undone",
 ];
 
 export const tone = (state: string) =>
@@ -117,6 +119,13 @@ export const ServiceLink = ({ id }: { id: string }) => (
   <a href={to(["service", ...id.split("/").filter(Boolean)])}>{"/" + id.replace(/^\//, "")}</a>
 );
 export const JobLink = ({ id }: { id: string }) => <a href={to(["job", id])}>{id}</a>;
+export const ProjectLink = ({ name }: { name: string }) => <a href={to(["project", ...name.split("/")])}>{name}</a>;
+
+/** ProjectFact links a service or job to its Compose project, if it has one. */
+export function ProjectFact({ labels }: { labels: Record<string, string> | undefined }) {
+  const name = labels?.["muster.compose.project"];
+  return <Fact name="Project">{name && <ProjectLink name={name} />}</Fact>;
+}
 
 /** Meter draws part as a fraction of whole, followed by an optional second segment. */
 export function Meter({ part, more = 0, whole, label }: { part: number; more?: number; whole: number; label: string }) {

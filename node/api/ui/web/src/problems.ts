@@ -49,6 +49,8 @@ export function linkTo({ subject: s, check, nodes = [] }: Group, viewCluster?: b
       return to(service.path(s.name), check === "services" ? {} : { tab: "volumes" });
     case "job":
       return to(job.path(s.name));
+    case "project":
+      return to(["project", ...s.name.split("/")]);
     case "node":
       return to(s.id ? ["node", s.id] : ["nodes"]);
     case "task":

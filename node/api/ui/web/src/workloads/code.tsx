@@ -97,16 +97,15 @@ function diffLines(before: string[], after: string[]): DiffLine[] {
   return out.concat(before.slice(before.length - tail).map(same));
 }
 
-const context = 3; // unchanged lines around each change
-
-export function Diff({ before, after }: { before: string; after: string }) {
+/** Diff shows the changed lines, each with context unchanged lines around it. */
+export function Diff({ before, after, context = 3 }: { before: string; after: string; context?: number }) {
   const lines = useMemo(() => diffLines(linesOf(before), linesOf(after)), [before, after]);
   if (before === after) return <p class="none">The definitions are the same.</p>;
   const near = lines.map((_, i) => lines.slice(Math.max(0, i - context), i + context + 1).some(l => l.sign !== " "));
   return (
     <div class="code diff">
       {lines.map(({ sign, text }, i) => {
-        if (!near[i]) return near[i - 1] !== false && <div class="dim">…</div>;
+        if (!near[i]) return context > 0 && near[i - 1] !== false && <div class="dim">…</div>;
         const Tag = sign === "+" ? "ins" : sign === "-" ? "del" : "div";
         return <Tag data-line={sign}>{highlight(text)}</Tag>;
       })}

@@ -4,7 +4,7 @@ import { Act } from "../act";
 import { send, url, usePoll } from "../api";
 import { megabytes, number, secondsOf, span } from "../format";
 import { Table, type Column } from "../list";
-import { Ago, Card, Clock, Fact, Facts, JobLink, Pending, Problem, Section, State, Tabs } from "../parts";
+import { Ago, Card, Clock, Fact, Facts, JobLink, Pending, Problem, ProjectFact, Section, State, Tabs } from "../parts";
 import { to, useRoute } from "../route";
 import { UsageCard } from "../usage";
 import { DefinitionTab, EditTab } from "./editor";
@@ -118,6 +118,7 @@ function Summary({ view }: { view: JobView }) {
       <div class="pair">
         <Card title="Configuration">
           <Facts>
+            <ProjectFact labels={j.labels} />
             <Fact name="Description">{j.description}</Fact>
             <Fact name="Image">{r.docker?.image ?? r.ucr?.image.id}</Fact>
             <Fact name="Per task">

@@ -41,7 +41,7 @@ function submit(method: string, path: string, { text, format, base }: Edit, quer
 }
 
 /** readPlan adds the texts of the Warning headers, which the browser has joined with commas. */
-async function readPlan(response: Response): Promise<Plan> {
+export async function readPlan<P = Plan>(response: Response): Promise<P> {
   const quoted = response.headers.get("Warning")?.match(/"(?:[^"\\]|\\.)*"/g) ?? [];
   return { ...(await response.json()), warnings: quoted.map(text => text.slice(1, -1).replace(/\\(.)/g, "$1")) };
 }

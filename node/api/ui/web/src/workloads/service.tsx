@@ -2,7 +2,7 @@
 import { Act } from "../act";
 import { send, url, usePoll } from "../api";
 import { megabytes, number, secondsOf } from "../format";
-import { Ago, Card, Fact, Facts, Pending, Problem, Section, ServiceLink, State, Tabs } from "../parts";
+import { Ago, Card, Fact, Facts, Pending, Problem, ProjectFact, Section, ServiceLink, State, Tabs } from "../parts";
 import { to, useRoute } from "../route";
 import { TaskList } from "../tasks";
 import { UsageCard } from "../usage";
@@ -79,6 +79,7 @@ function Summary({ view }: { view: ServiceView }) {
       <div class="pair">
         <Card title="Configuration">
           <Facts>
+            <ProjectFact labels={a.labels} />
             <Fact name="Image">{a.container?.docker?.image}</Fact>
             <Fact name="Digest">
               {a.images?.map(i => (

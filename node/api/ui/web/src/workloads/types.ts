@@ -69,6 +69,7 @@ export interface App {
   secrets?: Record<string, { source: string }>;
   configs?: Record<string, { source: string }>;
   dependencies?: string[];
+  labels?: Record<string, string>;
   version: string;
   deployments: { id: string }[];
   pod?: { containers: { name: string }[]; volumes?: { persistent?: object }[] };
@@ -142,6 +143,7 @@ export interface JobView extends JobRow {
 export interface Job {
   id: string;
   description?: string;
+  labels?: Record<string, string>;
   dependencies?: { id: string }[];
   run: {
     cmd?: string;

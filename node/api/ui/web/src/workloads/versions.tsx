@@ -1,7 +1,7 @@
 // The version history of a service or job, with diffs and rollback.
 import { useState } from "preact/hooks";
 import { Act } from "../act";
-import { usePoll } from "../api";
+import { never, usePoll } from "../api";
 import { secondsOf } from "../format";
 import { Clock, Pending, State } from "../parts";
 import { Diff } from "./code";
@@ -13,8 +13,6 @@ interface Props {
   id: string;
   mayChange: boolean;
 }
-
-const never = 2 ** 30; // polling interval for a version, which does not change
 
 const useVersion = ({ kind, id }: Props, number: number | undefined) =>
   usePoll<Definition>(number ? definitionURL(kind, id, "yaml", number) : null, never);
