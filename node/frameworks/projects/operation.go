@@ -214,7 +214,9 @@ func (op *operation) closedGate(i int) int {
 
 // advanceStep moves a step through as many states as it can.
 func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, isStageOpen bool) *Failure {
-	s, at, w := &op.steps[i], &op.Progress[i], &op.watches[i]
+	s := &op.steps[i]
+	at := &op.Progress[i]
+	w := &op.watches[i]
 	if at.State == done || at.State == skipped {
 		return nil
 	}
@@ -300,7 +302,9 @@ func (p *Project) beginStep(c Cluster, op *operation, i int) {
 
 // observe checks on a step that has been applied. A deployed service is never done, because it can still fail.
 func (op *operation) observe(now time.Time, c Cluster, i int) (isDone bool, _ *Failure) {
-	s, at, w := &op.steps[i], op.Progress[i], &op.watches[i]
+	s := &op.steps[i]
+	at := op.Progress[i]
+	w := &op.watches[i]
 	sv, j := c.Services[s.ID], c.Jobs[s.ID]
 	w.since = cmp.Or(w.since, now)
 	w.isSlow = elapsed(w.since, now) >= offerGrace

@@ -99,7 +99,8 @@ func planHandover(c Cluster, next map[string]json.RawMessage, holders []string) 
 		h.final[id] = next[id]
 	}
 	for id := range lost {
-		if a := c.Services[id].App; next[id] == nil {
+		if next[id] == nil {
+			a := c.Services[id].App
 			_, rest := routes{a.Publish, a.Expose}.partition(lost[id])
 			h.final[id] = encode(withRoutes(encode(a), rest))
 		}
