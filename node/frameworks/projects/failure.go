@@ -1,9 +1,13 @@
 package projects
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
+
+	"muster/offers/extension/composelabel"
 )
 
 // continueWithout skips a failed step and returns true, if the operation does not depend on its success.
@@ -107,8 +111,34 @@ func (op *operation) remaindersOfSteps(c Cluster) (all []Remainder) {
 	return all
 }
 
+// addEarlierRemainders is called at the end of an undo. That returns to what was running before, which is not the last
+// good release if an earlier one has left changes.
+func (p *Project) addEarlierRemainders(c Cluster, op *operation) {
+	good := p.lastSuccess(op.Release)
+	if op.Outcome != Undone || good == nil || good.Number == op.Release-1 {
+		return
+	}
+
+	present := p.snapshotAll(c)
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(present)), maps.Keys(good.Members))
+	slices.Sort(ids)
+	for _, id := range ids {
+		m, target := present[id], good.Members[id]
+		name := cmp.Or(c.name(id), target.labels()[composelabel.Service])
+		if m.App != nil && target.App != nil {
+			m.App = m.App.WithCount(target.App.Instances) // an undo keeps a manual scaling
+		}
+		isListed := slices.ContainsFunc(op.Remainders, func(r Remainder) bool { return r.Name == name })
+		if isService(id) && !isListed && !m.matches(target) {
+			reason := fmt.Sprintf("it already differed from release %d", good.Number)
+			op.Remainders = append(op.Remainders, Remainder{Name: name, Reason: reason})
+		}
+	}
+}
+
 // conclude ends an operation whose steps have finished.
 func (p *Project) conclude(now time.Time, c Cluster, op *operation) {
+	p.addEarlierRemainders(c, op)
 	if op.isDeployment() && op.Outcome != Failed {
 		p.clearBaseline()
 	}

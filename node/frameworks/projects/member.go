@@ -76,6 +76,27 @@ func resolvedVersion(a *definition.App, item Item) (version int) {
 	return version
 }
 
+// withResolvedVersion returns a definition whose tasks get the given version of an item. The service may be nil.
+func withResolvedVersion(a *definition.App, item Item) *definition.App {
+	if a == nil {
+		return nil
+	}
+	next := *a
+	next.Secrets = maps.Clone(a.Secrets)
+	next.Configs = maps.Clone(a.Configs)
+	references := next.Secrets
+	if item.Kind == catalog.Config {
+		references = next.Configs
+	}
+	for name, r := range references {
+		if definition.Path(r.Source, "/") == item.Name && r.Version == 0 {
+			r.Resolved = item.Version
+			references[name] = r
+		}
+	}
+	return &next
+}
+
 func (m member) exists() bool { return m.App != nil || m.Job != nil }
 
 func (m member) labels() map[string]string {

@@ -29,9 +29,11 @@ func Group(project string) string {
 	return "/" + parent + IDSegment(name)
 }
 
+var separators = strings.NewReplacer("_", "-", ".", "-")
+
 // IDSegment converts a Compose name to a segment of a service ID.
 func IDSegment(name string) string {
-	id := strings.Trim(strings.NewReplacer("_", "-", ".", "-").Replace(strings.ToLower(name)), "-")
+	id := strings.Trim(separators.Replace(strings.ToLower(name)), "-")
 	if id != "" && definition.CheckID(id) != "" { // such as "tasks", which the API reserves
 		id += "-service"
 	}

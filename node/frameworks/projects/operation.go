@@ -68,7 +68,7 @@ type operation struct {
 	steps    []step
 	watches  []watch
 
-	progressed time.Time // when this leader last saw a status change
+	progressed time.Time // when this leader last saw a new status
 }
 
 // isActive may be called on nil.
@@ -161,7 +161,7 @@ func (p *Project) advance(now time.Time, c Cluster, op *operation) []Work {
 	op.progressed = cmp.Or(op.progressed, now)
 	openStage := math.MaxInt // the first stage that has not settled
 	for i := range op.steps {
-		s, before := &op.steps[i], op.watches[i].status
+		s := &op.steps[i]
 		if failure := p.advanceStep(now, c, op, i, s.Stage <= openStage); failure != nil {
 			failure.Name = s.Name
 			if !p.continueWithout(c, op, i, failure) {
@@ -169,7 +169,7 @@ func (p *Project) advance(now time.Time, c Cluster, op *operation) []Work {
 				return p.advance(now, c, op)
 			}
 		}
-		if op.watches[i].status != before {
+		if op.watches[i].recordStatus() {
 			op.progressed = now
 		}
 		if !op.isSettled(i) {
@@ -282,9 +282,7 @@ func (p *Project) beginStep(c Cluster, op *operation, i int) {
 
 	isReversible := op.isDeployment() || s.Mode == forUpdate
 	if !isReversible {
-		if s.changesDefinition() { // an undo must not start what a user has stopped
-			p.dropBaseline(s.ID)
-		}
+		p.applyToBaseline(s, sv)
 		return
 	}
 	if s.changesDefinition() {
@@ -330,6 +328,10 @@ func (op *operation) observe(now time.Time, c Cluster, i int) (isDone bool, _ *F
 		}
 		return failure == nil && w.phase >= s.Until, failure
 
+	case dequeue: // a launch that is dropped is repeated, and would get the restored items
+		isStarting := j != nil && slices.ContainsFunc(j.Active, func(r Run) bool { return !r.Running })
+		return !isStarting || elapsed(w.since, now) >= capacityWait, nil
+
 	case run:
 		if !op.isDeployment() {
 			return true, nil
@@ -368,7 +370,7 @@ func (op *operation) dueWork(c Cluster) (work []Work) {
 			joint.steps = append(joint.steps, i)
 			joint.Actions = append(joint.Actions, s.itemActions(c)...)
 			put.add(s)
-		case at.State == applying:
+		case at.State == applying, at.State == applied && s.Verb == dequeue && len(s.actions(c, at.Mark)) > 0:
 			work = append(work, Work{Caller: op.Caller, Actions: s.actions(c, at.Mark), op: op, steps: []int{i}})
 		case at.State == applied && s.Verb == deploy && sv.Misplaced && !op.watches[i].rolled:
 			work = append(work, Work{Caller: op.Caller, Actions: []Action{RollService{s.ID}}, op: op, steps: []int{i}})

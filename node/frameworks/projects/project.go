@@ -159,8 +159,44 @@ func (p *Project) addRelease(r *release) {
 // recordBaseline must precede each change that an undo may have to reverse.
 func (p *Project) recordBaseline(c Cluster, id string) {
 	if _, recorded := p.baseline[id]; !recorded && !p.isOneTime(c, id) {
-		p.baseline[id] = p.snapshot(c, id)
-		p.write(baselineKeys+id, p.baseline[id])
+		p.setBaseline(id, p.lastGoodState(c, id))
+	}
+}
+
+func (p *Project) setBaseline(id string, m member) {
+	p.baseline[id] = m
+	p.write(baselineKeys+id, m)
+}
+
+// lastGoodState returns the state of a member that no step has changed yet. If a user has restarted it during the
+// release, it has got the new versions of its items, which are not part of that state.
+func (p *Project) lastGoodState(c Cluster, id string) member {
+	m := p.snapshot(c, id)
+	for i, item := range m.Items {
+		earlier, isChanged := p.state.BaselineItems[item.Key()]
+		if isChanged && c.isCurrent(item) {
+			m.Items[i] = earlier
+			m.App = withResolvedVersion(m.App, earlier)
+		}
+	}
+	return m
+}
+
+// applyToBaseline repeats a command's step in the baseline, so that an undo restores a stopped service without starting
+// it. sv is nil unless the step is for a service that exists.
+func (p *Project) applyToBaseline(s *step, sv *Service) {
+	m := p.baseline[s.ID]
+	switch {
+	case s.changesDefinition() && s.Mode != suspend:
+		p.dropBaseline(s.ID)
+	case m.App == nil || sv == nil || isRetired(m.App.Labels):
+		return
+	case s.Verb == stop:
+		m.App = Suspended(m.App, sv.FileAgents)
+		p.setBaseline(s.ID, m)
+	case s.Verb == start:
+		m.App = Resumed(m.App)
+		p.setBaseline(s.ID, m)
 	}
 }
 

@@ -273,6 +273,9 @@ func (p *Project) supersede(now time.Time, c Cluster, op *operation) (watching [
 	}
 	op.NotDeployed = append(op.NotDeployed, op.outstandingNames()...)
 	if op.isCleaningUp() {
+		if len(op.NotDeployed) == 0 {
+			p.addEarlierRemainders(c, op)
+		}
 		p.end(now, op, op.Outcome)
 		return nil
 	}

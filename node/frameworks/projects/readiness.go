@@ -47,9 +47,11 @@ func (f *Failure) String() string {
 type watch struct {
 	phase     phase
 	status    string
-	rejection string // why the step's actions were rejected
-	isUpdate  bool   // it replaces running containers
+	statuses  map[string]bool // all that it has had
+	rejection string          // why the step's actions were rejected
+	isUpdate  bool            // it replaces running containers
 	inWaves   bool
+	isResting bool   // its waves wait for a user or a time
 	stall     string // why its waves cannot continue
 
 	since      time.Time // of the first observation
@@ -62,6 +64,14 @@ type watch struct {
 
 	firstFailure, runningSince, waitingSince, unplaceableSince time.Time
 	unhealthySince                                             map[string]time.Time // by task ID
+}
+
+// recordStatus reports whether the status is new. A service whose containers keep being replaced repeats its statuses.
+func (w *watch) recordStatus() bool {
+	isNew := !w.statuses[w.status]
+	w.statuses = orEmpty(w.statuses)
+	w.statuses[w.status] = true
+	return isNew
 }
 
 // sinceOr returns since when a condition has held, given the result of the previous observation.
@@ -161,6 +171,7 @@ func (w *watch) describe(now time.Time, s *step, at progress, sv *Service) {
 	w.waitingSince = sinceOr(sv.Wait != "", w.waitingSince, now)
 	w.wasPending = w.wasPending || w.phase < ready
 	w.inWaves = sv.Canary != nil && sv.Canary.Rollout != nil
+	w.isResting = w.inWaves && !sv.Canary.ShouldAdvance()
 	w.stall = ""
 	if w.inWaves {
 		state := sv.Canary.Rollout.State

@@ -149,7 +149,14 @@ func (p *Project) findDowngrades(r *restorePlan) map[string]string {
 
 // planUndo adds the steps that restore the baseline to a list, and returns what they leave changed.
 func (p *Project) planUndo(c Cluster, op *operation, l *stepList) (remainders []Remainder) {
-	r := p.newRestorePlan(c, p.baseline)
+	targets := maps.Clone(p.baseline)
+	for _, id := range c.members(p.Name) {
+		if _, recorded := targets[id]; !recorded {
+			targets[id] = p.lastGoodState(c, id)
+		}
+	}
+
+	r := p.newRestorePlan(c, targets)
 	reasons := p.findDowngrades(r)
 	for _, s := range op.steps {
 		if s.OnFailure == RollBack {
@@ -176,7 +183,7 @@ func (p *Project) planUndo(c Cluster, op *operation, l *stepList) (remainders []
 	}
 
 	// A service that the release has not reached would otherwise get the new files with its next restart.
-	files := step{Verb: useItems, Name: "the project's secrets and configs", Quiet: true}
+	files := step{Verb: useItems, Name: "the project's secrets and configs", Stage: l.nextStage(), Quiet: true}
 	for _, key := range slices.Sorted(maps.Keys(p.state.BaselineItems)) {
 		if item := p.state.BaselineItems[key]; c.isStored(item) {
 			files.Items = append(files.Items, item)

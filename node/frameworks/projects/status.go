@@ -221,6 +221,8 @@ func (p *Project) findProblem(now time.Time) string {
 		return fmt.Sprintf("%s has ended without deploying %s", op.title(), strings.Join(op.NotDeployed, ", "))
 	case op.State == Failed && op.MayUndo:
 		return fmt.Sprintf("%s was not undone: %v", op.title(), op.Failure)
+	case op.State == Superseded && op.MayUndo:
+		return fmt.Sprintf("%s was stopped before it had succeeded, and was not undone", op.title())
 	}
 	return ""
 }
@@ -233,7 +235,7 @@ func (op *operation) describeStall(now time.Time) string {
 		return ""
 	}
 	for i, w := range op.watches {
-		if state := op.Progress[i].State; (state == applying || state == applied) && w.phase < held && !w.inWaves {
+		if state := op.Progress[i].State; (state == applying || state == applied) && w.phase < held && !w.isResting {
 			return strings.TrimSuffix(fmt.Sprintf("%s has stalled at %s: %s", op.title(), op.steps[i].Name, w.status), ": ")
 		}
 	}

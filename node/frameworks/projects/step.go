@@ -19,7 +19,7 @@ const (
 	remove   verb = "remove"    // deletes a service or job
 	define   verb = "define"    // gives a job its definition
 	run      verb = "run"       // runs a job if that is due, and waits for the result
-	dequeue  verb = "dequeue"   // stops those runs of a job that have not started
+	dequeue  verb = "dequeue"   // stops those runs of a job that have no task, and waits for the others to start
 	useItems verb = "use-items" // makes versions of secrets and configs current
 	await    verb = "await"     // only waits for its gates
 )
