@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -24,7 +25,8 @@ func (w *world) resolveTag(l *services.TagLookup) {
 	}
 
 	name, _ := placement.ImageOf(l.Task)
-	pin := tasklabel.ImagePin{Name: name, Digest: "sha256:" + strings.Repeat("0", 64)}
+	_, tag, _ := strings.Cut(name, ":")
+	pin := tasklabel.ImagePin{Name: name, Digest: fmt.Sprintf("sha256:%064x", tag)} // each tag is another image
 	if len(l.Peers) == 0 {
 		pin = tasklabel.ImagePin{Name: name, Reason: "no node can resolve the tag"}
 	} else if !w.pushed[name] {

@@ -28,6 +28,7 @@ func (w *world) finish() {
 	for _, f := range w.frameworks {
 		f.stall, f.electAt, f.breakAt, f.loseAt = 0, "", 0, 0
 	}
+	w.projectElection = projectElection{}
 	w.finishUpgrade()
 	w.liftRestrictions()
 	for _, n := range w.nodes {
@@ -59,13 +60,14 @@ func (w *world) finish() {
 	w.await("converge", func() string {
 		w.promoteAll()
 		w.wipeUnrestored()
-		return cmp.Or(w.pendingService(), w.pendingJob(faultsStopped))
+		return cmp.Or(w.pendingRelease(), w.pendingService(), w.pendingJob(faultsStopped))
 	})
 	w.checkRebalance()
 	w.checkQuarantine()
 	w.checkWaits()
 
 	w.logf("> everything is deleted")
+	w.takeProjectDown()
 	w.await("cleanup", w.deleteEverything)
 }
 

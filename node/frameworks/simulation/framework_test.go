@@ -139,6 +139,10 @@ func (f *framework) commit(b *batch) {
 	}
 	f.write(b.writes...)
 	f.observe(b)
+	if f.w.hasReleases() && len(b.writes)+len(b.updates) > 0 {
+		f.w.observeReleases(b)
+		f.w.project.wake()
+	}
 	for _, do := range b.stored {
 		do()
 	}

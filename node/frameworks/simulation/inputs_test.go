@@ -179,6 +179,9 @@ func (w *world) Directory() tenant.Directory {
 func (w *world) setQuota(st step) { w.quota = tenant.Quota{"mem": float64(st.number(0))} }
 
 func (w *world) LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool) {
+	if item := w.project.config.Item; item.Kind == kind && item.Name == name {
+		return item, true
+	}
 	return w.secrets(kind, name)
 }
 

@@ -58,33 +58,46 @@ func (w *world) jobRequest(do func(s *jobs.Scheduler, now time.Time) error) {
 	})
 }
 
-// defineJob creates or replaces a job. The body is a job definition with an optional list of "schedules".
+// defineJob creates or replaces a job.
 func (w *world) defineJob(st step) {
-	var fields map[string]json.RawMessage
-	var list []json.RawMessage
-	if mustDecode(st.body, &fields); fields["schedules"] != nil {
-		mustDecode(string(fields["schedules"]), &list)
-		delete(fields, "schedules")
-	}
 	w.jobRequest(func(s *jobs.Scheduler, now time.Time) error {
-		job, err := jobs.ParseJob(must(json.Marshal(fields)))
+		job, schedules, err := w.parseJob([]byte(st.body))
 		if err != nil {
 			return err
 		}
-		schedules := make([]jobs.Schedule, len(list))
-		for i, body := range list {
-			if schedules[i], err = jobs.ParseSchedule(body); err != nil {
-				return err
-			}
-		}
-		m := w.jobModel(job.ID)
-		m.hadParallelTasks = m.hadParallelTasks || job.Run.Count > 1
-		m.mayHang = m.mayHang || !alwaysEnds(job.Run)
 		if _, err := s.Job(job.ID); err != nil {
 			return s.Create(now, job, schedules...)
 		}
 		return s.Replace(now, job, schedules)
 	})
+}
+
+// parseJob parses a job definition with an optional list of "schedules", and records it in the model.
+func (w *world) parseJob(text []byte) (*jobs.Job, []jobs.Schedule, error) {
+	var fields map[string]json.RawMessage
+	var list []json.RawMessage
+	mustDecode(string(text), &fields)
+	if fields["schedules"] != nil {
+		mustDecode(string(fields["schedules"]), &list)
+		delete(fields, "schedules")
+	}
+
+	job, err := jobs.ParseJob(must(json.Marshal(fields)))
+	if err != nil {
+		return nil, nil, err
+	}
+	schedules := make([]jobs.Schedule, len(list))
+	for i, body := range list {
+		schedules[i], err = jobs.ParseSchedule(body)
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+
+	m := w.jobModel(job.ID)
+	m.hadParallelTasks = m.hadParallelTasks || job.Run.Count > 1
+	m.mayHang = m.mayHang || !alwaysEnds(job.Run)
+	return job, schedules, nil
 }
 
 func (w *world) startJob(st step) {

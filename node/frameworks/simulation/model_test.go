@@ -113,6 +113,7 @@ func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attemp
 		a := newAttempt(executor, tasks)
 		a.serial, a.time, a.owner = w.nextSerial(), w.now, a.env[ownerVariable]
 		w.checkBackoff(a)
+		w.checkReleaseLaunch(a)
 		each(a)
 		for _, r := range a.reports {
 			if w.attempts[r.task] != nil {
@@ -168,7 +169,7 @@ func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt 
 		env: make(map[string]string, len(variables)), mounts: persistent(executor.GetResources()),
 	}
 	for _, v := range variables {
-		a.env[v.GetName()] = v.GetValue()
+		a.env[v.GetName()] = cmp.Or(v.GetValue(), v.GetSecret().GetReference().GetName())
 	}
 	a.does = a.env["DOES"]
 	for _, t := range tasks {

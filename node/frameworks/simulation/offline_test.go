@@ -115,6 +115,8 @@ func (w *world) expect(s step) {
 				got++
 			}
 		}
+	case "release": // the project's current one
+		got = w.project.status.Current
 	case "ready":
 		status, _, _ := w.scheduler().Service(w.now, owner)
 		got = status.Ready

@@ -128,6 +128,7 @@ func (p *process) start() {
 		return
 	}
 	w.mountVolumes(p)
+	w.checkDowngrade(p)
 	if w.oracle != nil {
 		w.checkInstant(p, before)
 		w.recordTransaction(p, before)

@@ -41,6 +41,7 @@ func (w *world) recoverState() {
 	writes := must(services.Recover(w.wallClock(), w.registry, nil))
 	w.services.write(writes...)
 	w.jobs.write(must(jobs.Recover(w.wallClock(), w.registry))...)
+	w.recoverProject()
 	clear(w.oracle.deletable)
 	w.oracle.restored = true
 	w.oracle.forgotten = w.oracle.deleted
@@ -168,6 +169,10 @@ func (w *world) finishData() {
 		w.reuniteProject()
 		w.restoreGlobalMode()
 		w.followObstacles()
+		if w.hasReleases() {
+			w.promoteAll()
+			return w.pendingRelease()
+		}
 		for _, id := range w.serviceIDs {
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)
 			if len(w.processesOf(id)) != status.Ready || exists && status.Ready != status.App.Instances {

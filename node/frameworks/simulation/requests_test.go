@@ -153,6 +153,7 @@ func (w *world) updateService(st step) {
 }
 
 func (w *world) scaleService(st step) {
+	w.releases.overridden[st.args[0]] = true
 	w.change(st.args[0], func(a *definition.App) (*definition.App, error) {
 		return a.Scaled(float64(st.number(1)))
 	})
@@ -160,6 +161,7 @@ func (w *world) scaleService(st step) {
 
 func (w *world) restartService(st step) {
 	w.change(st.args[0], func(a *definition.App) (*definition.App, error) { return services.WithRestart(a), nil })
+	w.services.enqueue(func(*batch) { w.recordRestart(w.scheduler().App(st.args[0])) })
 }
 
 func (w *world) rollBackDeployment(st step) { w.stopDeployment(st.args[0], true) }

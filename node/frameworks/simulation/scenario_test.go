@@ -163,6 +163,14 @@ var operations = map[string]operation{
 	"stop-job":   {"JOB", (*world).stopJob},
 	"delete-job": {"JOB", (*world).deleteJob},
 
+	// Requests to the project. RELEASE is 0 for the previous one. COMMAND is stop, start, restart or down.
+	"compose-up":             {"", (*world).composeUp},
+	"compose-rollback":       {"RELEASE", (*world).composeRollback},
+	"compose-force-rollback": {"RELEASE", (*world).composeRollback},
+	"compose-cancel":         {"", (*world).composeCancel},
+	"compose":                {"COMMAND SERVICE-OR-all", (*world).composeCommand},
+	"elect-in-project":       {"POINTS DELAY", (*world).electInProject},
+
 	// These operations inject definitions as an earlier release would have stored them.
 	"stored-service": {"", (*world).injectService},
 	"stored-job":     {"", (*world).injectJob},

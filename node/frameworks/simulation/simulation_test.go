@@ -163,6 +163,7 @@ func TestSameSeedGivesSameHistory(t *testing.T) {
 		kinds := []func(uint64) scenario{
 			generate, generateData, generateRollouts, generateStandby, generateProject,
 			generateUpgrade, generateWorkers, generateReplacement, generateInputs, generateWaits, generateInstants,
+			generateReleases,
 		}
 		sc := history(kinds[int(i)%len(kinds)], seed)
 		play(sc, &first)

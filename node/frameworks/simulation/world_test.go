@@ -59,6 +59,10 @@ type world struct {
 	nodes      []*node
 	hosts      map[string]*node // nodes by host name
 
+	project         *projectLeader
+	projectElection projectElection
+	releases        releaseModel
+
 	moves       map[string]*moveModel // by ID
 	worker      *transfer.Worker
 	workerTasks *taskRunner
@@ -153,6 +157,7 @@ func newWorld(sc scenario, trace io.Writer) *world {
 		created: map[string]*volume{}, groupLines: map[string]*groupLine{},
 		inputs: newInputs(), upgrading: sc.has("upgrading"), checkedKeys: map[string]bool{}, roles: map[string]string{},
 		userRestores: map[string]bool{}, restoresOnLoss: map[string]bool{}, restoreAttempts: map[string]bool{},
+		releases: newReleaseModel(),
 	}
 	if !sc.has("unsecured") {
 		must(w, w.registry.Apply(registry.SecureOp()))
@@ -230,6 +235,7 @@ func (w *world) elect() {
 		n.disconnected()
 	}
 	w.resetSharedState()
+	w.leadProject()
 	for _, f := range w.frameworks {
 		f.restart()
 	}
