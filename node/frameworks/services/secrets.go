@@ -23,7 +23,7 @@ func (s *Scheduler) resolveSecrets(c Change) error {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		before, next := s.App(id), c[id]
 		if next == nil || len(next.Secrets)+len(next.Configs) == 0 ||
-			before != nil && next.VersionInfo.LastConfigChange != restartNow && before.SameRunSpec(next) {
+			before != nil && next.VersionInfo.LastConfigChange != restartNow && hasSameTasks(before, next) {
 			continue
 		}
 		var err error
@@ -31,6 +31,13 @@ func (s *Scheduler) resolveSecrets(c Change) error {
 		errs = append(errs, err)
 	}
 	return definition.Join(errs...)
+}
+
+// hasSameTasks is like SameRunSpec, but ignores the mode, which changes when a global service is stopped or resumed.
+func hasSameTasks(before, next *definition.App) bool {
+	inEarlierMode := *next
+	inEarlierMode.Replication = before.Replication
+	return before.SameRunSpec(&inEarlierMode)
 }
 
 // AssumeSecrets makes the Scheduler plan as if the items were stored, until the returned function is called. The caller
