@@ -184,3 +184,12 @@ func (c Cluster) isStored(i Item) bool {
 }
 
 func (c Cluster) isCurrent(i Item) bool { return c.at(i, 0).Version == i.Version }
+
+// hasOutdatedItems reports whether a service has a version of one of the project's items that is not current.
+func (c Cluster) hasOutdatedItems(id string) bool {
+	sv := c.Services[id]
+	return sv != nil && slices.ContainsFunc(itemsOf(sv.App.Labels), func(item Item) bool {
+		item.Version = resolvedVersion(sv.App, item)
+		return item.Version != 0 && !c.isCurrent(item)
+	})
+}

@@ -237,6 +237,9 @@ func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, is
 		return &Failure{Reason: w.rejection}
 	}
 	if at.State == applying {
+		if reason := p.findLateDowngrade(c, s); reason != "" {
+			return &Failure{Reason: reason}
+		}
 		if len(s.actions(c, at.Mark)) > 0 {
 			return nil
 		}
@@ -362,14 +365,15 @@ func (op *operation) mayStayUnhealthy(i int) (found bool) {
 
 // dueWork returns the work of the steps that are being applied, and restarts services for new placement constraints.
 func (op *operation) dueWork(c Cluster) (work []Work) {
-	joint, put := Work{Caller: op.Caller, op: op}, PutServices{}
+	joint := Work{Caller: op.Caller, op: op}
+	var together []*step
 	for i := range op.steps {
 		s, at := &op.steps[i], op.Progress[i]
 		switch sv := c.Services[s.ID]; {
 		case at.State == applying && s.Together:
 			joint.steps = append(joint.steps, i)
 			joint.Actions = append(joint.Actions, s.itemActions(c)...)
-			put.add(s)
+			together = append(together, s)
 		case at.State == applying, at.State == applied && s.Verb == dequeue && len(s.actions(c, at.Mark)) > 0:
 			work = append(work, Work{Caller: op.Caller, Actions: s.actions(c, at.Mark), op: op, steps: []int{i}})
 		case at.State == applied && s.Verb == deploy && sv.Misplaced && !op.watches[i].rolled:
@@ -381,7 +385,7 @@ func (op *operation) dueWork(c Cluster) (work []Work) {
 	}
 
 	// New services come first, so that every name resolves before any container starts.
-	joint.Actions = append(joint.Actions, put)
+	joint.Actions = append(joint.Actions, putTogether(c, together)...)
 	return append([]Work{joint}, work...)
 }
 

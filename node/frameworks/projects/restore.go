@@ -17,11 +17,12 @@ type restorePlan struct {
 	c       Cluster
 	targets map[string]member // by ID; only those that differ from the cluster
 	others  []string          // the project's members
+	forced  map[string]bool   // the IDs of the services that may be downgraded
 }
 
 // newRestorePlan omits the targets that the cluster matches, and one-time jobs. A retired target counts as absent.
 func (p *Project) newRestorePlan(c Cluster, targets map[string]member) *restorePlan {
-	r := &restorePlan{c: c, targets: map[string]member{}, others: c.members(p.Name)}
+	r := &restorePlan{c: c, targets: map[string]member{}, others: c.members(p.Name), forced: map[string]bool{}}
 	for id, target := range targets {
 		if isRetired(target.labels()) {
 			target = member{}
@@ -74,6 +75,7 @@ func (r *restorePlan) addSteps(l *stepList) {
 			m := r.targets[id]
 			s := step{Verb: deploy, ID: id, Name: r.name(id), Stage: stage, Items: m.Items}
 			s.change = change{Definition: next[id], Stored: true, Images: m.Images, Source: m.App.Version}
+			s.Guarded = !r.forced[id]
 			if h.interim[id] != nil {
 				s.Definition = h.interim[id]
 			}
@@ -147,6 +149,20 @@ func (p *Project) findDowngrades(r *restorePlan) map[string]string {
 	return reasons
 }
 
+// findLateDowngrade returns why a step must not be applied, or "". The image that it replaces may have begun to serve
+// since the step was planned.
+func (p *Project) findLateDowngrade(c Cluster, s *step) string {
+	served, hasServed := p.state.Served[s.ID]
+	if !s.Guarded || !hasServed || !served.matches(p.snapshot(c, s.ID).image()) {
+		return ""
+	}
+	target := member{App: &definition.App{}, Images: s.Images}
+	if json.Unmarshal(s.Definition, target.App) != nil {
+		return "" // the scheduler rejects it
+	}
+	return p.findDowngrades(&restorePlan{c: c, targets: map[string]member{s.ID: target}})[s.ID]
+}
+
 // planUndo adds the steps that restore the baseline to a list, and returns what they leave changed.
 func (p *Project) planUndo(c Cluster, op *operation, l *stepList) (remainders []Remainder) {
 	targets := maps.Clone(p.baseline)
@@ -161,6 +177,7 @@ func (p *Project) planUndo(c Cluster, op *operation, l *stepList) (remainders []
 	for _, s := range op.steps {
 		if s.OnFailure == RollBack {
 			delete(reasons, s.ID)
+			r.forced[s.ID] = true
 		}
 		if s.Irreversible != "" {
 			reasons[s.ID] = s.Irreversible
@@ -221,6 +238,7 @@ func (p *Project) PrepareRollback(c Cluster, request RollbackRequest) (*Proposal
 	proposal.Services.Stored = true
 	for _, id := range slices.Sorted(maps.Keys(r.targets)) {
 		m := r.targets[id]
+		r.forced[id] = request.Force
 		if m.App != nil {
 			proposal.Services.add(&step{ID: id, change: change{Definition: m.definition(), Stored: true, Images: m.Images}})
 		}

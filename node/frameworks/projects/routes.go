@@ -148,3 +148,34 @@ func (l *stepList) addHandover(c Cluster, h handover, deployed map[string]int, s
 		l.add(s)
 	}
 }
+
+// putTogether returns the actions that give services their definitions in one deployment.
+//
+// A submitted definition gets the current secrets and configs. That would restart a service that only loses its routes,
+// with its old code and the new versions. In that case the routes move first, between the stored definitions.
+func putTogether(c Cluster, steps []*step) (actions []Action) {
+	var put PutServices
+	for _, s := range steps {
+		onlyLosesRoutes := s.Verb == declare && s.Source == ""
+		if s.Stored || !onlyLosesRoutes || !c.hasOutdatedItems(s.ID) {
+			put.add(s)
+		}
+	}
+	if len(put.Definitions) == len(steps) {
+		return []Action{put}
+	}
+
+	move := PutServices{Stored: true}
+	for _, s := range steps {
+		if sv := c.Services[s.ID]; sv != nil {
+			next, final := *sv.App, routesOf(s.Definition)
+			next.Publish = final.Publish
+			next.Expose = final.Expose
+			move.Definitions = append(move.Definitions, encode(&next))
+		}
+	}
+	if len(put.Definitions) == 0 {
+		return []Action{move}
+	}
+	return []Action{move, put}
+}

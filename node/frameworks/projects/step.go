@@ -67,6 +67,8 @@ type policy struct {
 	Irreversible  string        `json:"irreversible,omitempty"` // why no undo may restore the service
 	// Excused means that the service was failing before, so that its failure says nothing about the release.
 	Excused bool `json:"excused,omitempty"`
+	// Guarded means that a restore fails if its image would be a downgrade by the time of the step.
+	Guarded bool `json:"guarded,omitempty"`
 	// Lenient means that start succeeds if the containers run, but are unhealthy.
 	Lenient bool `json:"lenient,omitempty"`
 }
