@@ -154,6 +154,25 @@ func TestSameValueAndDryRunChangeNothing(t *testing.T) {
 	}
 }
 
+func TestStagedVersionsReachNoServiceAndKeepTheCurrentOne(t *testing.T) {
+	c := newCluster(t, "a")
+	s := c.start("a")
+	c.set(s, "/shop/pw", "current")
+	c.uses = []catalog.Use{{Service: "/shop/web", Kind: catalog.Secret, Name: "/shop/pw", Changes: true}}
+	rolls := c.rolls
+	for n := range 2 * keptVersions {
+		value := fmt.Sprint("staged ", n)
+		request := catalog.SetRequest{Files: catalog.Value([]byte(value)), Stage: true}
+		r, err := s.Set(t.Context(), catalog.Secret, "/shop/pw", request, false)
+		c.check(err)
+		c.wantValue(s, "/shop/pw", r.Current, value)
+		c.wantValue(s, "/shop/pw", 0, "current")
+	}
+	if c.rolls != rolls {
+		t.Errorf("services were restarted %d times", c.rolls-rolls)
+	}
+}
+
 func TestVersionsInUseAreRetained(t *testing.T) {
 	c := newCluster(t, "a")
 	s := c.start("a")

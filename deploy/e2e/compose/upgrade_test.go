@@ -86,10 +86,14 @@ func TestComposeUpRestartsNothingWithEitherRelease(t *testing.T) {
 	}
 	u := deployWithLastRelease(t, last, "")
 	const onlyLabel = "~ /shop/web\n    + labels.muster.compose.docker-restrictions: \"true\"\n" // for its tmpfs
-	for _, daemon := range []string{last, e2e.Binary} {
-		u.restartDaemon(daemon)
+	if _, err := e2e.TryCLI("compose", "-f", u.File, "up"); !strings.Contains(fmt.Sprint(err), "upgrade") {
+		t.Errorf("with the last release's leader: got %v, want the advice to upgrade", err)
+	}
+
+	u.restartDaemon(e2e.Binary)
+	for range 2 {
 		if plan := u.Run("up", "--dry-run"); plan != onlyLabel {
-			t.Errorf("with %s: got the plan:\n%s", daemon, plan)
+			t.Errorf("got the plan:\n%s", plan)
 		}
 		u.Run("up")
 		u.expectSameContainers("up")
@@ -107,7 +111,6 @@ func TestComposeRecreatesOutdatedProjectOnlyOnRequest(t *testing.T) {
 	const resolve = "lookup db"
 	virtualIP := u.Run("exec", "-T", "web", "sh", "-c", resolve)
 	resolvesToVIP := func() bool { return u.Run("exec", "-T", "web", "sh", "-c", resolve) == virtualIP }
-	u.expectRejection("up")
 
 	for _, daemon := range []string{e2e.Binary, last} {
 		u.restartDaemon(daemon)

@@ -127,7 +127,7 @@ func (sv *Service) hasTaskUpTo(staged string) bool {
 func (s *step) itemActions(c Cluster) (actions []Action) {
 	restart := s.Verb == useItems && s.Again
 	for _, item := range s.Items {
-		if restart || !c.isCurrent(item) {
+		if restart == c.isCurrent(item) { // a restart does not select a version that has been replaced since
 			actions = append(actions, UseItem{Item: item, Restart: restart})
 		}
 	}

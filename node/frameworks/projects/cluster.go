@@ -135,8 +135,11 @@ func HasData(labels map[string]string, isResident bool) bool {
 	return labels[composelabel.Volumes] != "" || labels[composelabel.HostPaths] != "" || isResident
 }
 
-// absent is the fingerprint of a service that does not exist.
-const absent = "absent"
+// The fingerprints that are not digests.
+const (
+	absent   = "absent" // the service does not exist
+	changing = ""       // a step is being applied, and its result is not known yet
+)
 
 // fingerprint identifies a service's containers. Scaling and new versions of secrets do not change it.
 func (c Cluster) fingerprint(id string) string {
@@ -158,10 +161,12 @@ type Item struct {
 // Key returns KIND:NAME.
 func (i Item) Key() string { return string(i.Kind) + ":" + i.Name }
 
-// itemsOf returns the project's own items that a service or job uses, without their versions.
+// itemsOf returns the project's own items that a service or job uses, once each and without their versions.
 func itemsOf(labels map[string]string) (items []Item) {
+	prefix, seen := Group(labels[composelabel.Project])+"/", map[string]bool{}
 	for key := range strings.SplitSeq(labels[composelabel.Items], ",") {
-		if kind, name, found := strings.Cut(key, ":"); found {
+		if kind, name, _ := strings.Cut(key, ":"); strings.HasPrefix(name, prefix) && !seen[key] {
+			seen[key] = true
 			items = append(items, Item{Kind: catalog.Kind(kind), Name: name})
 		}
 	}

@@ -24,6 +24,8 @@ func (p *Project) continueWithout(c Cluster, op *operation, i int, failure *Fail
 		return false
 	case isOptional && !isRequired:
 		op.warn(failure.String())
+	case s.Definition == nil && op.watches[i].wasReady && !isAwaited && op.awaitsPromotion():
+		op.warn(failure.String()) // in the course of days, an unchanged service can fail for reasons of its own
 	case s.Excused && !isAwaited:
 		if op.Failure == nil {
 			op.Failure = failure
@@ -40,7 +42,7 @@ func (p *Project) continueWithout(c Cluster, op *operation, i int, failure *Fail
 func (op *operation) dependentsOf(i int) (isRequired, isOptional, isAwaited bool) {
 	for other, s := range op.steps {
 		for _, g := range s.Gates {
-			if g.Step != i || s.Verb == useItems {
+			if g.Step != i || s.Final {
 				continue
 			}
 			isOptional = isOptional || g.Optional
@@ -63,7 +65,7 @@ func (p *Project) abort(c Cluster, op *operation, failure *Failure, undo bool) {
 
 	var cleanup stepList
 	for i, s := range op.steps {
-		if s.Verb == run && op.Progress[i].State != waiting && op.isDeployment() {
+		if s.Verb == run && op.Progress[i].State != waiting && !s.Again {
 			cleanup.add(step{Verb: dequeue, ID: s.ID, Name: s.Name, Quiet: true})
 		}
 	}
@@ -156,8 +158,8 @@ func (p *Project) Cancel(c Cluster, caller Caller) (int, error) {
 	op := p.state.Deployment
 	switch {
 	case !op.isActive():
-		return 0, conflict("the project %s has no release in progress: `muster compose rollback` restores an earlier one",
-			p.Name)
+		return 0, conflict("the project %s has no release in progress: `muster compose rollback` restores an "+
+			"earlier one", p.Name)
 	case op.isCleaningUp():
 		return op.ID, nil
 	}

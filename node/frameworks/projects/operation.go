@@ -52,6 +52,8 @@ type operation struct {
 	Release int           `json:"release,omitempty"` // 0 for a command, and for a deployment without changes
 	MayUndo bool          `json:"mayUndo,omitempty"` // something was running before it
 	EndsAll bool          `json:"endsAll,omitempty"` // it takes the whole project down
+	// Passive marks an up that changes nothing, and must not conclude an unfinished release. It counts as a command.
+	Passive bool `json:"passive,omitempty"`
 
 	State State `json:"state"`
 	// Outcome is the state that follows its steps. After a failure, those are the steps that clean up.
@@ -74,7 +76,9 @@ type operation struct {
 // isActive may be called on nil.
 func (op *operation) isActive() bool { return op != nil && op.State.IsActive() }
 
-func (op *operation) isDeployment() bool { return op.Kind == Up || op.Kind == Rollback }
+func (op *operation) isDeployment() bool {
+	return (op.Kind == Up || op.Kind == Rollback) && !op.Passive
+}
 
 func (op *operation) isCleaningUp() bool { return op.Outcome != Succeeded }
 
@@ -202,6 +206,11 @@ func (op *operation) isSettled(i int) bool {
 	return op.phaseOf(i) >= held || (op.watches[i].inWaves && op.phaseOf(i) >= healthy)
 }
 
+// awaitsPromotion reports whether a canary is held, or a service is updated in waves.
+func (op *operation) awaitsPromotion() bool {
+	return slices.ContainsFunc(op.watches, func(w watch) bool { return w.phase == held || w.inWaves })
+}
+
 // closedGate returns the index of a step that step i has to wait for, or -1.
 func (op *operation) closedGate(i int) int {
 	for _, g := range op.steps[i].Gates {
@@ -231,6 +240,9 @@ func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, is
 			}
 			return nil
 		}
+		if failure := p.checkItems(c, s); failure != nil {
+			return failure
+		}
 		p.beginStep(c, op, i)
 	}
 	if w.rejection != "" {
@@ -256,7 +268,7 @@ func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, is
 
 // recordFingerprint notes the result of the steps that have changed a service.
 func (p *Project) recordFingerprint(c Cluster, op *operation, id string) {
-	if fingerprint, isTracked := p.state.Fingerprints[id]; !isTracked || fingerprint != "" {
+	if fingerprint, isTracked := p.state.Fingerprints[id]; !isTracked || fingerprint != changing {
 		return
 	}
 	for i := range op.steps {
@@ -283,22 +295,17 @@ func (p *Project) beginStep(c Cluster, op *operation, i int) {
 	op.watches[i].begin(s, sv)
 	p.setStepState(op, i, applying)
 
-	isReversible := op.isDeployment() || s.Mode == forUpdate
-	if !isReversible {
+	if !op.isDeployment() && s.Mode != forUpdate {
 		p.applyToBaseline(s, sv)
 		return
 	}
 	if s.changesDefinition() {
 		p.recordBaseline(c, s.ID)
 		if isService(s.ID) {
-			p.state.Fingerprints[s.ID] = "" // unknown until the step has been applied
+			p.state.Fingerprints[s.ID] = changing
 		}
 	}
-	for _, item := range s.Items {
-		if _, recorded := p.state.BaselineItems[item.Key()]; !recorded && !c.isCurrent(item) {
-			p.state.BaselineItems[item.Key()] = c.at(item, 0)
-		}
-	}
+	p.recordBaselineItems(c, s.Items)
 }
 
 // observe checks on a step that has been applied. A deployed service is never done, because it can still fail.
@@ -336,7 +343,7 @@ func (op *operation) observe(now time.Time, c Cluster, i int) (isDone bool, _ *F
 		return !isStarting || elapsed(w.since, now) >= capacityWait, nil
 
 	case run:
-		if !op.isDeployment() {
+		if s.Again { // start and restart do not wait for a job
 			return true, nil
 		}
 		if j == nil {

@@ -36,6 +36,9 @@ type state struct {
 	Command    *operation `json:"command,omitempty"`    // the last stop, start, restart or down
 
 	BaselineItems map[string]Item `json:"baselineItems,omitempty"` // like Project.baseline, by Item.Key
+	// OwnVersions has the versions that the deployment has found current or will select, by Item.Key. Any other one
+	// has been selected by another command.
+	OwnVersions map[string][]int `json:"ownVersions,omitempty"`
 	// Fingerprints has the services in the baseline and those that the deployment will change, as the project has last
 	// left them. A different one means that another command has changed the service.
 	Fingerprints map[string]string `json:"fingerprints,omitempty"`
@@ -67,6 +70,8 @@ type Release struct {
 type release struct {
 	Release
 	Members map[string]member `json:"members,omitempty"` // by ID, as of its success or failure
+	// Irreversible tells why a service cannot return to an earlier release, by ID.
+	Irreversible map[string]string `json:"irreversible,omitempty"`
 }
 
 // New returns a project without a history.
@@ -78,6 +83,7 @@ func New(name string) *Project {
 
 func (s *state) allocateMaps() {
 	s.BaselineItems = orEmpty(s.BaselineItems)
+	s.OwnVersions = orEmpty(s.OwnVersions)
 	s.Fingerprints = orEmpty(s.Fingerprints)
 	s.Served = orEmpty(s.Served)
 	s.Manual = orEmpty(s.Manual)
@@ -104,7 +110,8 @@ func (p *Project) Adopt(now time.Time, c Cluster) bool {
 	if len(p.releases) > 0 || p.state.Command.isActive() || len(c.members(p.Name)) == 0 {
 		return false
 	}
-	p.addRelease(&release{Release{Number: 1, Time: now, Adopted: true, State: Succeeded}, p.snapshotAll(c)})
+	first := Release{Number: 1, Time: now, Adopted: true, State: Succeeded}
+	p.addRelease(&release{Release: first, Members: p.snapshotAll(c)})
 	return true
 }
 
@@ -171,15 +178,7 @@ func (p *Project) setBaseline(id string, m member) {
 // lastGoodState returns the state of a member that no step has changed yet. If a user has restarted it during the
 // release, it has got the new versions of its items, which are not part of that state.
 func (p *Project) lastGoodState(c Cluster, id string) member {
-	m := p.snapshot(c, id)
-	for i, item := range m.Items {
-		earlier, isChanged := p.state.BaselineItems[item.Key()]
-		if isChanged && c.isCurrent(item) {
-			m.Items[i] = earlier
-			m.App = withResolvedVersion(m.App, earlier)
-		}
-	}
-	return m
+	return p.withItemsAfterUndo(c, p.snapshot(c, id), c.isCurrent)
 }
 
 // applyToBaseline repeats a command's step in the baseline, so that an undo restores a stopped service without starting
@@ -215,6 +214,7 @@ func (p *Project) clearBaseline() {
 		p.dropBaseline(id)
 	}
 	clear(p.state.BaselineItems)
+	clear(p.state.OwnVersions)
 	clear(p.state.Fingerprints)
 	p.stateChanged = true
 }
@@ -228,7 +228,7 @@ func (p *Project) isOneTime(c Cluster, id string) bool {
 // wasChangedByOthers reports whether a service is no longer as the project has left it.
 func (p *Project) wasChangedByOthers(c Cluster, id string) bool {
 	expected := p.state.Fingerprints[id]
-	return expected != "" && expected != c.fingerprint(id)
+	return expected != changing && expected != c.fingerprint(id)
 }
 
 // recordServed notes the images that have served from volumes.

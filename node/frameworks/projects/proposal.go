@@ -18,11 +18,12 @@ type Proposal struct {
 	Items    []Item            // the versions that become current
 	Removed  []string          // IDs
 
-	kind       OperationKind
-	message    string
-	rollbackTo int
-	manual     map[string]bool // see state.Manual
-	plan       func(redefined map[string]bool) stepList
+	kind        OperationKind
+	message     string
+	rollbackTo  int
+	keepsOthers bool            // see Submission.KeepOthers
+	manual      map[string]bool // see state.Manual
+	plan        func(redefined map[string]bool) stepList
 }
 
 func (pr *Proposal) addItems(c Cluster, items []Item) {
@@ -68,7 +69,7 @@ type Plan struct {
 func (p *Project) Plan(now time.Time, c Cluster, r Request, pr *Proposal, redefined map[string]bool) Plan {
 	steps := pr.plan(redefined)
 	plan := Plan{Runs: dueRuns(c, steps)}
-	if err := p.checkMayDeploy(r); err != nil && !p.state.Deployment.includes(steps) {
+	if err := p.checkMayDeploy(r, pr); err != nil && p.findIncluding(steps, redefined) == nil {
 		plan.Conflict = err.Error()
 	}
 
@@ -97,31 +98,43 @@ func dueRuns(c Cluster, steps stepList) []string {
 // which is that of the release in progress if that makes the same changes.
 func (p *Project) Deploy(now time.Time, c Cluster, r Request, pr *Proposal, redefined map[string]bool) (int, error) {
 	steps := pr.plan(redefined)
-	if p.state.Deployment.includes(steps) {
-		return p.state.Deployment.ID, nil
+	if op := p.findIncluding(steps, redefined); op != nil {
+		return op.ID, nil
 	}
-	if err := p.checkMayDeploy(r); err != nil {
+	if err := p.checkMayDeploy(r, pr); err != nil {
 		return 0, err
 	}
 	if err := checkItemsStored(c, steps); err != nil {
 		return 0, err
 	}
+	if len(steps) == 0 && pr.kind == Up && len(c.members(p.Name)) == 0 {
+		return 0, invalid("/units", "got none, expected at least one service or job")
+	}
 
 	p.Adopt(now, c)
 	p.recordServed(c)
+	p.supersede(now, c, p.state.Command)
+	changes := steps.changedNames()
+	hasChanges := len(changes)+len(pr.Items) > 0
+	if !hasChanges && p.leavesReleaseUnfinished(c, pr, steps) {
+		op := &operation{Kind: pr.kind, Caller: r.Caller, Passive: true}
+		p.begin(now, op, steps)
+		return op.ID, nil
+	}
+
 	p.reviewBaseline(c)
 	p.excuseFailing(c, steps)
-	p.supersede(now, c, p.state.Command)
-	inherited := p.supersede(now, c, p.state.Deployment)
-	inherited = slices.DeleteFunc(inherited, func(old step) bool {
+	p.recordOwnVersions(c, steps)
+	undistributed := p.undistributedItems(c)
+	inherited := slices.DeleteFunc(p.supersede(now, c, p.state.Deployment), func(old step) bool {
 		return slices.ContainsFunc(steps, func(s step) bool { return s.ID == old.ID })
 	})
 
+	// Without changes, a release records that the project has recovered from a failed or superseded one.
 	op := &operation{Kind: pr.kind, Caller: r.Caller, MayUndo: p.wasRunning(c)}
-	changes, latest := steps.changedNames(), p.latestRelease()
-	if len(changes)+len(pr.Items) > 0 || latest == nil || latest.State != Succeeded {
+	if latest := p.latestRelease(); hasChanges || latest == nil || latest.State != Succeeded {
 		op.Release = p.nextReleaseNumber()
-		p.addRelease(&release{Release: Release{
+		p.addRelease(&release{Irreversible: steps.irreversible(), Release: Release{
 			Number: op.Release, Author: r.Caller.Principal, Time: now, Message: pr.message, RollbackTo: pr.rollbackTo,
 			Changes: changes, State: Running,
 		}})
@@ -138,18 +151,38 @@ func (p *Project) Deploy(now time.Time, c Cluster, r Request, pr *Proposal, rede
 		}
 	}
 
-	p.begin(now, op, append(steps, inherited...))
-	for i := len(steps); i < len(op.steps); i++ {
-		op.Progress[i].State = applied
+	steps = append(steps, inherited...)
+	steps.addRestartOfOthers(undistributed)
+	p.begin(now, op, steps)
+	for i, s := range steps {
+		if s.Inherited {
+			op.Progress[i].State = applied
+		}
 	}
 	return op.ID, nil
 }
 
+// leavesReleaseUnfinished reports whether the latest release has not succeeded, and the steps of a proposal without
+// changes cannot show that it has recovered.
+func (p *Project) leavesReleaseUnfinished(c Cluster, pr *Proposal, steps []step) bool {
+	latest := p.latestRelease()
+	if latest == nil || latest.State == Succeeded || pr.kind != Up {
+		return false
+	}
+	return pr.keepsOthers || slices.ContainsFunc(c.members(p.Name), func(id string) bool {
+		isOmitted := !slices.ContainsFunc(steps, func(s step) bool { return s.ID == id })
+		return isOmitted && slices.Contains(latest.Changes, c.name(id))
+	})
+}
+
 // checkMayDeploy rejects a release while another one is changing the project. One that only watches its services, or
 // waits for a promotion, can be superseded, because the new one may be the fix.
-func (p *Project) checkMayDeploy(r Request) error {
-	if op := p.state.Deployment; op.isActive() && op.hasUnappliedChanges(nil) {
+func (p *Project) checkMayDeploy(r Request, pr *Proposal) error {
+	if op := p.state.Deployment; op.isActive() && op.hasUnappliedChanges(func(s *step) bool { return !s.Final }) {
 		return p.errInProgress(op)
+	}
+	if op := p.state.Command; op.isActive() && op.Passive && pr.keepsOthers && !op.hasStarted() {
+		return conflict("another command is waiting for services of %s", p.Name)
 	}
 	if r.IfRevision != nil && p.IsStored() && *r.IfRevision != p.state.Revision {
 		last := p.state.Deployment
@@ -166,8 +199,8 @@ func (p *Project) errInProgress(op *operation) error {
 	if op.isCleaningUp() {
 		return conflict("%s of %s is being undone: wait for that", op.title(), p.Name)
 	}
-	return conflict("%s of %s, started%s, is in progress: wait for it, or undo it with `muster compose -p %[2]s cancel`",
-		op.title(), p.Name, op.Caller.by())
+	return conflict("%s of %s, started%s, is in progress: wait for it, or undo it with "+
+		"`muster compose -p %[2]s cancel`", op.title(), p.Name, op.Caller.by())
 }
 
 // of is like by, for the owner of a command.
@@ -185,17 +218,30 @@ func (op *operation) title() string {
 	return fmt.Sprintf("release %d", op.Release)
 }
 
-// includes reports whether an operation, which may be nil, is in progress and covers all the steps. A client that has
-// lost its connection then follows that operation again.
-func (op *operation) includes(steps []step) bool {
-	if !op.isActive() || op.isCleaningUp() {
-		return false
+// findIncluding returns the operation in progress that covers all the steps, or nil. A client that has lost its
+// connection then follows that operation again.
+func (p *Project) findIncluding(steps []step, redefined map[string]bool) *operation {
+	for _, op := range []*operation{p.state.Deployment, p.state.Command} {
+		if op.isActive() && !op.isCleaningUp() && len(steps) > 0 && op.includes(steps, redefined) {
+			return op
+		}
 	}
+	return nil
+}
+
+func (op *operation) includes(steps []step, redefined map[string]bool) bool {
+	// If a service still differs after all changes, another command has scaled or stopped it.
+	isComplete := !op.hasUnappliedChanges(func(s *step) bool { return !s.Final })
 	for _, s := range steps {
 		covers := func(own step) bool {
+			sameGate := func(a, b gate) bool { return a.Phase == b.Phase && op.steps[a.Step].ID == steps[b.Step].ID }
+			if own.Verb == await && !slices.EqualFunc(own.Gates, s.Gates, sameGate) {
+				return false
+			}
 			return own.ID == s.ID && own.Verb == s.Verb && (s.Definition == nil || own.Source == s.Source)
 		}
-		if !slices.ContainsFunc(op.steps, covers) {
+		at := slices.IndexFunc(op.steps, covers)
+		if at < 0 || op.Progress[at].State == skipped || (isComplete && s.Verb == deploy && redefined[s.ID]) {
 			return false
 		}
 	}

@@ -24,7 +24,7 @@ const (
 
 	// placementGrace is how long work may be unplaceable. Nodes that have just started make their offers late.
 	placementGrace = 10 * time.Second
-	// capacityWait is how long a job may wait for free resources, and dataWait how long for nodes or volumes.
+	// capacityWait is how long work may wait for free resources, and dataWait how long for nodes or volumes.
 	capacityWait = time.Minute
 	dataWait     = 10 * time.Minute
 )
@@ -57,6 +57,7 @@ type watch struct {
 	since      time.Time // of the first observation
 	isSlow     bool      // it has taken longer than offerGrace
 	wasPending bool
+	wasReady   bool
 	rolled     bool // it has been restarted for new placement constraints
 
 	failures    int
@@ -170,6 +171,7 @@ func (w *watch) updatePhase(now time.Time, s *step, at progress, sv *Service) {
 func (w *watch) describe(now time.Time, s *step, at progress, sv *Service) {
 	w.waitingSince = sinceOr(sv.Wait != "", w.waitingSince, now)
 	w.wasPending = w.wasPending || w.phase < ready
+	w.wasReady = w.wasReady || w.phase == ready
 	w.inWaves = sv.Canary != nil && sv.Canary.Rollout != nil
 	w.isResting = w.inWaves && !sv.Canary.ShouldAdvance()
 	w.stall = ""
@@ -211,6 +213,13 @@ func (w *watch) findFailure(now time.Time, s *step, sv *Service, isPatient func(
 	w.unplaceableSince = sinceOr(sv.Unplaceable, w.unplaceableSince, now)
 	if elapsed(w.unplaceableSince, now) >= placementGrace {
 		return &Failure{Reason: sv.Wait}
+	}
+	limit := capacityWait
+	if HasData(sv.App.Labels, sv.App.IsResident()) {
+		limit = dataWait
+	}
+	if s.Definition == nil && elapsed(w.waitingSince, now) >= limit {
+		return &Failure{Reason: fmt.Sprintf("not started after %v: %s", limit, sv.Wait)}
 	}
 	awaitsDependencies := len(s.Gates) > 0 && elapsed(w.firstFailure, now) < dependencyGrace
 	if w.failures >= maxFailures && sv.LastFailure != nil && sv.Started == 0 && !awaitsDependencies {

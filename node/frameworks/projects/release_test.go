@@ -256,7 +256,8 @@ func TestRollbackRestoresFilesAndRunsNoMigration(t *testing.T) {
 	w.log = nil
 
 	w.expectError(w.rollback(RollbackRequest{Release: 3}), "has not succeeded")
-	w.must(w.rollback(RollbackRequest{}))
+	w.expectError(w.rollback(RollbackRequest{}), "is at release 2 already")
+	w.must(w.rollback(RollbackRequest{Release: 1}))
 	w.expectLog("worker v1/1, web v1/1")
 
 	w.item.Versions[1].Created = w.now // the config has been deleted and created again

@@ -95,7 +95,7 @@ func (r *restorePlan) addSteps(l *stepList) {
 	}
 
 	l.addHandover(r.c, h, deployed, true)
-	l.addRemovals(r.c, last, true)
+	l.addFinalRemovals(r.c, last)
 }
 
 // writableVolumes returns names for the volumes that a service can write to. Equal names are the same volume.
@@ -124,7 +124,7 @@ func (p *Project) findDowngrades(r *restorePlan) map[string]string {
 	writers := map[string]string{} // the ID of a service that has served with another image, by volume
 	for _, id := range slices.Sorted(maps.Keys(r.targets)) {
 		served, hasServed := p.state.Served[id]
-		if m := r.targets[id]; hasServed && m.App != nil && !served.matches(m.image()) {
+		if m := r.targets[id]; hasServed && (m.App == nil || !served.matches(m.image())) {
 			for _, volume := range writableVolumes(r.c.Services[id].App) {
 				writers[volume] = id
 			}
@@ -137,12 +137,19 @@ func (p *Project) findDowngrades(r *restorePlan) map[string]string {
 			continue
 		}
 		present := p.snapshot(r.c, id)
+		keepsImage := present.App != nil && present.image().matches(m.image())
+		isRevived := present.App == nil || isRetired(present.labels())
 		for _, volume := range writableVolumes(m.App) {
-			writer := writers[volume]
-			keepsImage := present.App != nil && present.image().matches(m.image())
-			if writer == id || (writer != "" && !keepsImage) {
-				reasons[id] = fmt.Sprintf("the image %s of %s has served from its volume, and may have converted the data",
-					p.state.Served[writer].Name, r.c.name(writer))
+			writer, served := writers[volume], p.state.Served[writers[volume]]
+			reason := fmt.Sprintf("the image %s of %s has served from its volume, and may have converted the data",
+				served.Name, r.c.name(writer))
+			switch {
+			case writer == "":
+			case r.targets[writer].App != nil && (writer == id || !keepsImage):
+				reasons[id] = reason
+			case r.targets[writer].App == nil && isRevived && !served.matches(m.image()): // it has been renamed
+				reasons[id] = reason
+				reasons[writer] = reason
 			}
 		}
 	}
@@ -165,14 +172,7 @@ func (p *Project) findLateDowngrade(c Cluster, s *step) string {
 
 // planUndo adds the steps that restore the baseline to a list, and returns what they leave changed.
 func (p *Project) planUndo(c Cluster, op *operation, l *stepList) (remainders []Remainder) {
-	targets := maps.Clone(p.baseline)
-	for _, id := range c.members(p.Name) {
-		if _, recorded := targets[id]; !recorded {
-			targets[id] = p.lastGoodState(c, id)
-		}
-	}
-
-	r := p.newRestorePlan(c, targets)
+	r := p.newRestorePlan(c, p.undoTargets(c))
 	reasons := p.findDowngrades(r)
 	for _, s := range op.steps {
 		if s.OnFailure == RollBack {
@@ -199,103 +199,21 @@ func (p *Project) planUndo(c Cluster, op *operation, l *stepList) (remainders []
 		}
 	}
 
-	// A service that the release has not reached would otherwise get the new files with its next restart.
-	files := step{Verb: useItems, Name: "the project's secrets and configs", Stage: l.nextStage(), Quiet: true}
-	for _, key := range slices.Sorted(maps.Keys(p.state.BaselineItems)) {
-		if item := p.state.BaselineItems[key]; c.isStored(item) {
-			files.Items = append(files.Items, item)
-		}
-	}
-	l.add(files)
+	items, kept := p.undoItems(c)
+	items.Stage = l.nextStage()
+	l.add(items)
 	r.addSteps(l)
-	return remainders
+	return append(remainders, kept...)
 }
 
-// RollbackRequest selects the release to return to.
-type RollbackRequest struct {
-	Release int    `json:"release,omitempty"` // 0 for the last one that has succeeded and differs from the cluster
-	Message string `json:"message,omitempty"`
-	Force   bool   `json:"force,omitempty"` // also start older images on volumes that newer ones have served from
-}
-
-// PrepareRollback returns the proposal that restores an earlier release.
-func (p *Project) PrepareRollback(c Cluster, request RollbackRequest) (*Proposal, error) {
-	if err := checkText("/message", request.Message); err != nil {
-		return nil, err
+// undoTargets returns the states to which an undo returns, by ID.
+func (p *Project) undoTargets(c Cluster) map[string]member {
+	targets := map[string]member{}
+	for _, id := range c.members(p.Name) {
+		targets[id] = p.lastGoodState(c, id)
 	}
-	target, r, err := p.selectRollback(c, request.Release)
-	if err != nil {
-		return nil, err
+	for id, m := range p.baseline {
+		targets[id] = p.withItemsAfterUndo(c, m, func(Item) bool { return true })
 	}
-	p.recordServed(c)
-	if reasons := p.findDowngrades(r); len(reasons) > 0 && !request.Force {
-		id := slices.Min(slices.Collect(maps.Keys(reasons)))
-		return nil, conflict("%s cannot return to %s: %s; restore a backup first, or use --force if the older image can "+
-			"read that data", r.name(id), r.targets[id].App.Image(), reasons[id])
-	}
-
-	proposal := &Proposal{kind: Rollback, message: request.Message, rollbackTo: target.Number, manual: map[string]bool{}}
-	proposal.Services.Stored = true
-	for _, id := range slices.Sorted(maps.Keys(r.targets)) {
-		m := r.targets[id]
-		r.forced[id] = request.Force
-		if m.App != nil {
-			proposal.Services.add(&step{ID: id, change: change{Definition: m.definition(), Stored: true, Images: m.Images}})
-		}
-		if m.Job != nil {
-			proposal.Jobs = append(proposal.Jobs, m.definition())
-			proposal.manual[id] = m.Triggered
-		}
-		proposal.addItems(c, m.Items)
-	}
-	next, first, last, h := r.layout()
-	proposal.addOthers(c, h, next, slices.Concat(first, last))
-
-	proposal.plan = func(map[string]bool) (l stepList) {
-		r.addSteps(&l)
-		l.addRestartOfOthers(proposal.Items)
-		return l
-	}
-	return proposal, checkItemsStored(c, proposal.plan(nil))
-}
-
-func (p *Project) selectRollback(c Cluster, number int) (*release, *restorePlan, error) {
-	planFor := func(r *release) *restorePlan {
-		targets := maps.Clone(orEmpty(r.Members))
-		for _, id := range c.members(p.Name) {
-			targets[id] = r.Members[id]
-		}
-		return p.newRestorePlan(c, targets)
-	}
-
-	if number != 0 {
-		r, err := p.release(number)
-		if err != nil {
-			return nil, nil, err
-		}
-		if r.State != Succeeded {
-			return nil, nil, conflict("release %d of %s has not succeeded: choose another from `muster compose history`",
-				number, p.Name)
-		}
-		return r, planFor(r), nil
-	}
-
-	// Scaling by hand is no reason to return to the latest release. A later failure is.
-	before := p.nextReleaseNumber()
-	if latest := p.latestRelease(); latest != nil && latest.State == Succeeded {
-		before = latest.Number
-	}
-	for r := p.lastSuccess(before); r != nil; r = p.lastSuccess(r.Number) {
-		if plan := planFor(r); len(plan.targets) > 0 {
-			return r, plan, nil
-		}
-	}
-	return nil, nil, conflict("the project %s has no earlier release to return to: see `muster compose history`", p.Name)
-}
-
-func (p *Project) release(number int) (*release, error) {
-	if r := p.findRelease(number); r != nil {
-		return r, nil
-	}
-	return nil, fmt.Errorf("release %d of %s %w: see `muster compose history`", number, p.Name, definition.ErrUnknown)
+	return targets
 }

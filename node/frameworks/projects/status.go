@@ -69,6 +69,12 @@ func (s *Status) Operation(id int) *OperationStatus {
 	return nil
 }
 
+// IsBusy reports whether an operation is in progress.
+func (s *Status) IsBusy() bool {
+	isActive := func(op *OperationStatus) bool { return op != nil && op.State.IsActive() }
+	return isActive(s.Deployment) || isActive(s.Command)
+}
+
 // Status returns a description that later changes do not affect.
 func (p *Project) Status(now time.Time) *Status {
 	s := &Status{
@@ -163,7 +169,7 @@ func (op *operation) hasStarted() bool {
 		w, at := &op.watches[i], op.Progress[i]
 		isApplied := at.State != waiting && at.State != applying
 		switch {
-		case s.Inherited || s.Verb == useItems || op.phaseOf(i) >= held:
+		case s.Inherited || s.Verb == useItems || op.isPostponed(i) || op.phaseOf(i) >= held:
 			continue
 		case isApplied && (s.Verb == run || w.inWaves):
 			continue
@@ -174,11 +180,17 @@ func (op *operation) hasStarted() bool {
 	return true
 }
 
+// isPostponed reports whether a final step waits for a promotion, or for the next wave.
+func (op *operation) isPostponed(i int) bool {
+	blocker := op.closedGate(i)
+	return op.steps[i].Final && op.Progress[i].State == waiting && blocker >= 0 && op.isSettled(blocker)
+}
+
 // isHeld returns OperationStatus.Held.
 func (op *operation) isHeld() (found bool) {
 	for i, s := range op.steps {
 		switch reached := op.phaseOf(i); {
-		case reached == ready || s.Verb == useItems:
+		case reached == ready || s.Verb == useItems || op.isPostponed(i):
 			continue
 		case reached == held || s.Inherited:
 			found = true

@@ -45,6 +45,8 @@ type step struct {
 	Again bool `json:"again,omitempty"`
 	// Quiet means that another step reports the progress of the same service or job.
 	Quiet bool `json:"quiet,omitempty"`
+	// Final means that the step waits until all services are ready, and that it keeps no other release from beginning.
+	Final bool `json:"final,omitempty"`
 	// Inherited means that the step is left from a superseded release.
 	Inherited bool `json:"inherited,omitempty"`
 }
@@ -144,6 +146,17 @@ func (l stepList) changedNames() (names []string) {
 	return slices.Compact(names)
 }
 
+// irreversible returns release.Irreversible.
+func (l stepList) irreversible() map[string]string {
+	reasons := map[string]string{}
+	for _, s := range l {
+		if s.Irreversible != "" {
+			reasons[s.ID] = s.Irreversible
+		}
+	}
+	return reasons
+}
+
 // addRemovals removes services and jobs in reverse order of their dependencies. Those with data are only retired.
 func (l *stepList) addRemovals(c Cluster, ids []string, keepData bool) {
 	for _, group := range stopOrder(c, ids) {
@@ -158,6 +171,25 @@ func (l *stepList) addRemovals(c Cluster, ids []string, keepData bool) {
 			l.add(s)
 		}
 	}
+}
+
+// addFinalRemovals removes services and jobs that the earlier code may need until all of it has been replaced.
+func (l *stepList) addFinalRemovals(c Cluster, ids []string) {
+	first, gates := len(*l), l.gatesOnAllServices()
+	l.addRemovals(c, ids, true)
+	for i := first; i < len(*l); i++ {
+		(*l)[i].Gates = gates
+		(*l)[i].Final = true
+	}
+}
+
+func (l stepList) gatesOnAllServices() (gates []gate) {
+	for i, s := range l {
+		if s.Verb == deploy {
+			gates = append(gates, gate{Step: i, Phase: ready})
+		}
+	}
+	return gates
 }
 
 // stopOrder divides services and jobs into groups that stop one after the other. Jobs are in the first group.

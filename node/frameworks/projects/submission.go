@@ -26,7 +26,8 @@ type Submission struct {
 	StopTimeout *int `json:"stopTimeout,omitempty"`
 	// Await lists further conditions for the operation to count as started.
 	Await []Need `json:"await,omitempty"`
-	// KeepOthers means that services outside Units keep their versions of Items.
+	// KeepOthers means that services outside Units keep their versions of Items. If the submission changes nothing, it
+	// then also leaves an unfinished release alone.
 	KeepOthers bool `json:"keepOthers,omitempty"`
 }
 
@@ -83,8 +84,10 @@ const (
 	ServiceCompleted Condition = "service_completed_successfully"
 )
 
-// maxText limits the texts of a request that are stored, in bytes.
-const maxText = 500
+const (
+	maxText    = 500  // bytes in a text of a request that is stored
+	maxEntries = 1000 // in each list of a submission
+)
 
 // unit is a Unit that has been validated.
 type unit struct {
@@ -102,12 +105,22 @@ func (p *Project) validate(c Cluster, sub Submission) (units []unit, err error) 
 	if err := checkTimeout("/stopTimeout", sub.StopTimeout); err != nil {
 		return nil, err
 	}
+	if longest := max(len(sub.Units), len(sub.Items), len(sub.Remove), len(sub.Await)); longest > maxEntries {
+		return nil, invalid("/", "got a list of %d, expected at most %d each of units, items, remove and await",
+			longest, maxEntries)
+	}
+
+	versions := map[string]int{}
 	for i, item := range sub.Items {
 		isKnown := item.Kind == catalog.Secret || item.Kind == catalog.Config
 		if !isKnown || !strings.HasPrefix(item.Name, Group(p.Name)+"/") || item.Version < 1 {
 			return nil, invalid(fmt.Sprintf("/items(%d)", i), "got version %d of %.300q, expected a version of a secret "+
 				"or config in %s", item.Version, item.Key(), Group(p.Name))
 		}
+		if versions[item.Key()] != 0 {
+			return nil, invalid(fmt.Sprintf("/items(%d)", i), "%.300q is listed twice", item.Key())
+		}
+		versions[item.Key()] = item.Version
 	}
 
 	names, ids := map[string]bool{}, map[string]bool{}
@@ -125,7 +138,7 @@ func (p *Project) validate(c Cluster, sub Submission) (units []unit, err error) 
 		}
 		names[u.name] = true
 		ids[u.id] = true
-		u.items = selectItems(c, u.labels, sub.Items)
+		u.items = selectItems(c, u.labels, versions)
 		units = append(units, u)
 	}
 
@@ -201,13 +214,11 @@ func checkNeeds(field string, needs []Need, earlier map[string]bool) error {
 	return nil
 }
 
-// selectItems returns the submitted items that a unit's labels list.
-func selectItems(c Cluster, labels map[string]string, submitted []Item) (items []Item) {
-	for _, used := range itemsOf(labels) {
-		for _, item := range submitted {
-			if item.Key() == used.Key() {
-				items = append(items, c.at(item, item.Version))
-			}
+// selectItems returns the items that a unit's labels list, given the submitted versions by Item.Key.
+func selectItems(c Cluster, labels map[string]string, versions map[string]int) (items []Item) {
+	for _, item := range itemsOf(labels) {
+		if version := versions[item.Key()]; version != 0 {
+			items = append(items, c.at(item, version))
 		}
 	}
 	return items

@@ -35,6 +35,7 @@ func (p *Project) Prepare(c Cluster, sub Submission) (*Proposal, error) {
 	plan.handover = planHandover(c, next, without(c.members(p.Name), plan.first))
 	proposal.addOthers(c, plan.handover, next, slices.Concat(plan.first, plan.last))
 	plan.items = proposal.Items
+	proposal.keepsOthers = sub.KeepOthers
 	return proposal, nil
 }
 
@@ -95,7 +96,7 @@ func (u *upPlan) steps(redefined map[string]bool) stepList {
 	}
 
 	u.list.addHandover(u.c, u.handover, deployed, false)
-	u.list.addRemovals(u.c, u.last, true)
+	u.list.addFinalRemovals(u.c, u.last)
 	if !u.sub.KeepOthers {
 		u.list.addRestartOfOthers(u.items)
 	}
@@ -171,7 +172,8 @@ func (u *upPlan) defineStep(unit unit) step {
 
 	stamped, digest := unit.stampJob(u.c)
 	isNew := j == nil || j.Labels[composelabel.Digest] != digest || unit.Recreate
-	if isNew || slices.ContainsFunc(undigestedLabels, func(key string) bool { return j.Labels[key] != unit.labels[key] }) {
+	differs := func(label string) bool { return j.Labels[label] != unit.labels[label] }
+	if isNew || slices.ContainsFunc(undigestedLabels, differs) {
 		s.change = change{Definition: stamped, Source: unit.source()}
 		s.Again = isNew && unit.Kind == OneTime
 	}
@@ -186,22 +188,17 @@ func (u *upPlan) addJob(unit unit, stage int) {
 	u.byName[unit.name] = u.list.add(s)
 	if unit.Kind == OneTime {
 		gates := append(slices.Clip(s.Gates), gate{Step: u.byName[unit.name], Phase: ready})
-		u.byName[unit.name] = u.list.add(step{Verb: run, ID: s.ID, Name: s.Name, Stage: stage, Gates: gates, policy: s.policy})
+		once := step{Verb: run, ID: s.ID, Name: s.Name, Stage: stage, Gates: gates, policy: s.policy}
+		u.byName[unit.name] = u.list.add(once)
 	}
 }
 
 // addRestartOfOthers gives new versions of items to their users outside the release, once it can no longer fail.
 func (l *stepList) addRestartOfOthers(items []Item) {
-	if len(items) == 0 {
-		return
+	if len(items) > 0 {
+		l.add(step{
+			Verb: useItems, Name: itemsName, Stage: l.nextStage(), Gates: l.gatesOnAllServices(), Items: items,
+			Again: true, Quiet: true, Final: true,
+		})
 	}
-	last := step{Verb: useItems, Name: "the project's secrets and configs", Stage: l.nextStage(), Items: items}
-	last.Again = true
-	last.Quiet = true
-	for i, s := range *l {
-		if s.Verb == deploy {
-			last.Gates = append(last.Gates, gate{Step: i, Phase: ready})
-		}
-	}
-	l.add(last)
 }

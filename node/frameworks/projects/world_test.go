@@ -19,7 +19,7 @@ import (
 const conf = "/shop/conf"
 
 // world is a cluster in which actions take effect immediately. The command of a service or job selects what it does:
-// one that contains "crash", "sick" or "big" fails, stays unhealthy or finds no node.
+// one that contains "crash", "sick", "big" or "canary" fails, stays unhealthy, finds no node or awaits its promotion.
 type world struct {
 	t       *testing.T
 	now     time.Time
@@ -130,6 +130,8 @@ func (w *world) rollback(request RollbackRequest) error {
 	proposal, err := w.p.PrepareRollback(w.c, request)
 	if err == nil {
 		_, err = w.p.Deploy(w.now, w.c, Request{}, proposal, nil)
+	}
+	if err == nil {
 		w.finish()
 	}
 	return err
@@ -277,6 +279,8 @@ func (w *world) put(a *definition.App) {
 	case a.Instances > 0 && strings.Contains(a.Cmd, "sick"):
 		sv.Tasks = []Task{{ID: "t", Unhealthy: true}}
 		sv.Verdict.State = services.VerdictPending
+	case a.Instances > 0 && strings.Contains(a.Cmd, "canary"):
+		sv.Canary = &services.CanaryStatus{Promotable: true}
 	default:
 		sv.Ready = a.Instances
 		sv.Serving = a.Instances

@@ -2,7 +2,6 @@ package projectapi
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -90,16 +89,17 @@ func (f *Feature) Observe(ctx context.Context, s *problems.Snapshot) error {
 	}
 
 	var found []problems.Project
-	var errs []error
 	for _, v := range l.views() {
 		st := v.status
 		if st.Problem == "" && !st.AwaitsUpdate {
 			continue
 		}
 		isInProgress := st.Deployment != nil && st.Deployment.State == projects.Running
-		if !isInProgress && v.loadError == nil {
+		if !st.IsBusy() && v.loadError == nil { // a busy project is locked most of the time
 			isDeleted, err := l.deleteIfEmpty(ctx, st.Name)
-			errs = append(errs, err)
+			if err != nil {
+				f.cfg.Log.Warn("failed to check whether project is empty", "project", st.Name, "err", err)
+			}
 			if isDeleted {
 				continue
 			}
@@ -108,9 +108,6 @@ func (f *Feature) Observe(ctx context.Context, s *problems.Snapshot) error {
 			Name: st.Name, Group: projects.Group(st.Name), Cause: st.Problem,
 			InProgress: isInProgress, AwaitsUpdate: st.AwaitsUpdate,
 		})
-	}
-	if err := errors.Join(errs...); err != nil {
-		return err
 	}
 	s.Projects = found
 	return nil
