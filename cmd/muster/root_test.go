@@ -19,7 +19,7 @@ func TestMissingOrUnknownSubcommandIsAnError(t *testing.T) {
 	for line, wrong := range map[string]bool{
 		"node": true, "help node": false, "node list": false, "node --help": false, "node lst": true, "token creat --ttl 1h": true, "": false,
 		"run -- node lst": false, "nodes": false, "context -- a b": true,
-		"compose -p prod": true, "compose -p rollback ps": false, "compose -p prod rollback": true, "-- nodes": true,
+		"compose -p prod": true, "compose -p rollback ps": false, "compose -p prod revert": true, "-- nodes": true,
 		"--help node": false, "node --help list": false, "node --help lst": true, "node -- list": true, "--version": false,
 		"help": false, "help help": false, "help node list": false, "help nodes": true, "help node lst": true,
 	} {

@@ -82,11 +82,11 @@ func TestCommandsFollowConventions(t *testing.T) {
 	}
 	for _, c := range visibleCommands(root())[1:] {
 		path := c.CommandPath()
-		if c.Name() == "plan" || c.Name() == "diff" {
+		if (c.Name() == "plan" || c.Name() == "diff") && path != "muster compose diff" { // that compares releases
 			t.Errorf("%s: use --dry-run", path)
 		}
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			isDocker := c.Parent().Name() == "compose" && (f.Name == "detach" || f.Name == "format")
+			isDocker := c.Parent().Name() == "compose" && slices.Contains([]string{"detach", "format", "wait"}, f.Name)
 			switch want := common.Flags().Lookup(f.Name); {
 			case f.Hidden, isDocker, slices.Contains(exceptions, path+" --"+f.Name):
 			case slices.Contains(synonyms, f.Name):

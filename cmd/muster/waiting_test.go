@@ -16,6 +16,8 @@ const restartsNodes = "it restarts nodes, which disturbs the other commands or w
 // notInWaitingTable says why the end-to-end test of waiting commands omits a command, or all commands below it.
 var notInWaitingTable = map[string]string{
 	"compose run":       "its session ends with its connection, and the node then kills the command",
+	"compose cancel":    "it waits as compose up does",
+	"compose rollback":  "it waits as compose up does",
 	"kubernetes":        "it needs a Kubernetes cluster",
 	"node reboot":       restartsNodes,
 	"node restart":      restartsNodes,

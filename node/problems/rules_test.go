@@ -52,6 +52,7 @@ var ruleTests = [][2]string{
 		"replicas_colocated:a replicas_colocated:c"},
 	{`'projects': [{'name': 'a', 'cause': 'x'}, {'name': 'b', 'cause': 'x', 'inProgress': true}]`,
 		"release_unfinished:a release_unfinished:b"},
+	{`'projects': [{'name': 'a', 'awaitsUpdate': true}]`, ""}, // within its grace period
 	{`'limits': [{'name': 'secrets', 'cause': 'x', 'remedy': 'x'}]`, "limit_nearly_reached:secrets"},
 	{`'jobs': [{'id': 'a', 'failing': 'items 1-3'}]`, "job_failing:a"},
 	{`'jobs': [{'id': 'a', 'wait': {'run': 'r', 'final': true, 'remedy': 'x'}, 'skippedRuns': {'since': PAST}},
