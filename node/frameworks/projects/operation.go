@@ -235,7 +235,9 @@ func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, is
 
 	if at.State == waiting {
 		if blocker := op.closedGate(i); blocker >= 0 || !isStageOpen {
-			if blocker >= 0 && (s.Definition != nil || s.Verb == run) {
+			if blocker >= 0 && op.steps[blocker].ID == s.ID && s.Verb == run { // its own definition is being stored
+				w.status = ""
+			} else if blocker >= 0 && (s.Definition != nil || s.Verb == run) {
 				w.status = "waiting for " + op.steps[blocker].Name
 			}
 			return nil

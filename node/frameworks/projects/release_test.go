@@ -337,3 +337,16 @@ func TestResumeRestoresWhatRepeatedStopsHaveChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestJobNeverWaitsForItself(t *testing.T) {
+	w := running(t)
+	w.submit(application(2, "", ""))
+	for w.status().Deployment.State.IsActive() {
+		w.wait(time.Second)
+		for _, s := range w.status().Deployment.Steps {
+			if s.Status == "waiting for "+s.Name {
+				t.Fatalf("%s: %s", s.Name, s.Status)
+			}
+		}
+	}
+}
