@@ -26,6 +26,7 @@ func rigRows() []row {
 	pause := rigRun{nodes: 500, flags: []string{
 		"-services", "1", "-phases", "settle,idle,service,global,pause,update,leader-killed",
 	}}
+	release := rigRun{nodes: 200, flags: []string{"-site-size", "1", "-phases", "release", "-timeout", "20m"}}
 	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
 		return row{
 			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, timeout: 30 * time.Minute,
@@ -55,6 +56,13 @@ func rigRows() []row {
 				notes := []string{"pause/", "update/", "global/", "idle/leader-cpu", "leader-killed/"}
 				o, err := pause.outcome(ctx, m, "pause/time", notes)
 				return o, cmp.Or(err, pause.err) // the update after the pause must finish too
+			},
+		},
+		{
+			name: "rig/release", unit: "s", noGoal: true, better: lower, root: true, timeout: 30 * time.Minute,
+			measure: func(ctx context.Context, m *machine) (outcome, error) {
+				o, err := release.outcome(ctx, m, "release/other-waves", []string{"release/"})
+				return o, cmp.Or(err, release.err) // the rollback must finish too
 			},
 		},
 	}, largeRigRows()...)

@@ -10,7 +10,7 @@ func rows() []row {
 	var out []row
 	for _, group := range [][]row{
 		decideRows(), growRows(), growFleetRows(), growYearRows(), runRows(), networkRows(), serviceRows(),
-		surviveRows(), javaRows(), meshRows(),
+		composeRows(), surviveRows(), javaRows(), meshRows(),
 		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), classesRows(), sharingRows(), measureRows(),
 		pageRows(), churnRows(), {soakRow()}, versusRows(),
 	} {

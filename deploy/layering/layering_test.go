@@ -294,7 +294,7 @@ var mayImport = map[string][]string{
 	"offers/tenant":             {"offers/extension/allowlist", "offers/registry/gate", "offers/capability", "offers/resource", "offers/extension/pool", "offers/extension/tasklabel", "offers/acl", "offers/mesos"},
 
 	"deploy/bench/regress":  {"deploy/release"},
-	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet"},
+	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet", "isolate/isolatetest"},
 	"deploy/bench/sharing":  {"deploy/e2e", "deploy/testbed"},
 	"deploy/bench/classes":  {"deploy/e2e", "deploy/testbed", "isolate/isolatetest"},
 	"deploy/bench/podstart": {"deploy/e2e", "deploy/testbed", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
@@ -303,7 +303,7 @@ var mayImport = map[string][]string{
 	"deploy/bench/plateau":   {},
 
 	"deploy/bench/sim":    {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate", "isolate/isolatetest/bubble"},
-	"deploy/bench/rig":    {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed", "deploy/e2e/browser"},
+	"deploy/bench/rig":    {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "offers/extension/composelabel", "isolate", "deploy/testbed", "deploy/e2e/browser"},
 	"cmd":                 {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":     {"isolate"},
 	"cmd/libmesos":        {"node/client", "offers/mesos"},

@@ -18,6 +18,7 @@ type hostStatus struct {
 	Networked int                 // workers whose kernel has an address in the cluster network
 	Memory    uint64              // bytes of live heap and of stacks, without those of the empty host
 	Commands  map[string][]string // of the running containers by worker, if the query has Faults
+	Files     map[string][]string // the content of their mounted secrets and configs, likewise
 }
 
 func liveMemory() uint64 {
@@ -34,10 +35,11 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseli
 		if err := in.Decode(&query); err != nil {
 			return err
 		}
-		status := hostStatus{Commands: map[string][]string{}}
+		status := hostStatus{Commands: map[string][]string{}, Files: map[string][]string{}}
 		for _, w := range workers {
 			if query.Faults != nil {
 				status.Commands[w.name] = w.applyFault(query.Faults[w.name])
+				status.Files[w.name] = w.mountedFiles()
 			}
 			if w.kernel.Status().Address.IsValid() {
 				status.Networked++
@@ -55,6 +57,7 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseli
 // queryHosts returns the sum over all hosts.
 func (r *rig) queryHosts(query hostQuery) (sum hostStatus, err error) {
 	sum.Commands = map[string][]string{}
+	sum.Files = map[string][]string{}
 	for _, h := range r.hosts {
 		var status hostStatus
 		if err := errors.Join(h.in.Encode(query), h.out.Decode(&status)); err != nil {
@@ -62,6 +65,7 @@ func (r *rig) queryHosts(query hostQuery) (sum hostStatus, err error) {
 		}
 		sum.Networked += status.Networked
 		maps.Copy(sum.Commands, status.Commands)
+		maps.Copy(sum.Files, status.Files)
 		sum.Memory += status.Memory
 	}
 	return sum, nil

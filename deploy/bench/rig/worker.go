@@ -141,6 +141,20 @@ func (w *worker) prepareContainer(spec isolate.Spec) (b isolatetest.Behavior) {
 	return b
 }
 
+// mountedFiles returns the content of the secrets and configs that the running containers have mounted.
+func (w *worker) mountedFiles() (contents []string) {
+	for _, id := range w.driver.Running() {
+		spec, _ := w.driver.Spec(id) // empty if the container was just destroyed
+		if spec.Parent != "" {
+			continue
+		}
+		for _, files := range spec.SecretFiles {
+			contents = append(contents, string(files.List[0].Data))
+		}
+	}
+	return contents
+}
+
 // settingsFile replaces package trial, which needs a process for each node. A change restarts the node once, and is
 // never rolled back.
 type settingsFile struct {

@@ -11,13 +11,14 @@ import (
 // Series names a measured quantity.
 type Series int
 
-// The series of TaskStart, ShortTasks and Project.
+// The series of TaskStart, ShortTasks, Project, FirstUp and RollingUpdate.
 const (
 	Reported  Series = iota // milliseconds until a task is reported as running
 	Connected               // milliseconds until its process has opened a connection
 	Rate                    // finished tasks per second
 	Up                      // seconds until a new project is healthy
 	Scale                   // seconds until the additional replicas are healthy
+	Update                  // seconds until all replicas are replaced and stable
 )
 
 // Result holds one sample per round of each series.
