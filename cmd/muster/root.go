@@ -103,7 +103,8 @@ func root() *cobra.Command {
 	linux := linuxCommands()
 	c.AddCommand(slices.Concat(
 		linux.top, cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(),
-		image.Commands(), secret.Commands(), user.Commands(), desired.Commands(), compose.Commands(),
+		image.Commands(), secret.Commands(), user.Commands(), compose.Commands(),
+		desired.Commands(compose.PlanRelease),
 	)...)
 	c.AddCommand(versionCommand(), manualCommand(), network.Command(), upgrade.Command(), kubernetes.Command(),
 		rollouts.Command(upgrade.Subject(), profiles.Subject()))

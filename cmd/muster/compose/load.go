@@ -33,7 +33,7 @@ import (
 type projectFiles struct {
 	files, envFiles, profiles []string
 	name, dir                 string
-	parent                    string // the group of a project whose name comes from its files; see Source
+	parent                    string // the group of a project whose name comes from its files; see draft.Source
 
 	isUsersGroup bool // the user is limited to the selected project; set by qualify
 }

@@ -63,8 +63,8 @@ type updateFlags struct {
 	dockerFlags
 
 	// Only `muster apply` presets these.
-	prune       bool     // see Source
-	assumed     []string // see Source
+	prune       bool     // see draft.Source
+	assumed     []string // see draft.Source
 	warned      []string // the warnings that have been printed
 	isConfirmed bool     // the user has agreed to the instances that stop
 }

@@ -6,14 +6,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/draft"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
 	"muster/node/client"
 )
 
 // Commands returns the commands export and apply.
-func Commands() []*cobra.Command {
-	return []*cobra.Command{exportCommand(), applyCommand()}
+func Commands(planRelease draft.Planner) []*cobra.Command {
+	return []*cobra.Command{exportCommand(), applyCommand(planRelease)}
 }
 
 func (s *session) command(name, short string, run func() error) *cobra.Command {
@@ -90,8 +91,8 @@ func (s *session) reportDrift(kinds []kind, p *plan, allowMassRemoval bool) erro
 	return driftError(len(p.Changes))
 }
 
-func applyCommand() *cobra.Command {
-	var s session
+func applyCommand(planRelease draft.Planner) *cobra.Command {
+	s := session{planRelease: planRelease}
 	var prune, massRemoval bool
 	c := s.command("apply", "Make the cluster match a directory of definitions", func() error {
 		kinds := s.kinds()

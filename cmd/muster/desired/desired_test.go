@@ -76,7 +76,7 @@ func run(t *testing.T, responses map[string]string, args ...string) (writes []st
 	t.Setenv("MUSTER_API", server.URL)
 	t.Setenv("MUSTER_CA", "")
 	c := &cobra.Command{}
-	c.AddCommand(Commands()...)
+	c.AddCommand(Commands(nil)...)
 	c.SetOut(io.Discard)
 	c.SetErr(io.Discard)
 	c.SetArgs(args)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/cmd/muster/compose"
+	"muster/cmd/muster/compose/draft"
 	"muster/cmd/muster/deffile"
 )
 
@@ -26,7 +26,7 @@ func readDirectory(dir string, kinds []kind) (map[string][]declaration, error) {
 		return nil, err
 	}
 	for _, e := range entries { // first, because the project's own directories would look like misplaced definitions
-		if compose.IsProjectFile(e.Name()) {
+		if draft.IsProjectFile(e.Name()) {
 			return nil, errMisplacedProject(filepath.Join(dir, e.Name()))
 		}
 	}
@@ -111,7 +111,7 @@ func (k kind) readFile(name string) (all []declaration, err error) {
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%s defines no %s: delete the file if that is intended", name, k.noun)
 	}
-	if compose.IsProjectFile(filepath.Base(name)) && list[0].Fields["services"] != nil {
+	if draft.IsProjectFile(filepath.Base(name)) && list[0].Fields["services"] != nil {
 		return nil, errMisplacedProject(name)
 	}
 	if problems := k.schema.DescribeUnknownFields(list); len(problems) > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/draft"
 	"muster/cmd/muster/deffile"
 	"muster/node/client"
 	"muster/node/fleet/reachapi"
@@ -28,6 +29,8 @@ type session struct {
 	dir       string
 	undoAfter time.Duration
 	home      definition.Home // set by showPlan
+
+	planRelease draft.Planner // nil for Create, whose directories have no projects
 
 	files   map[string][]declaration   // by kind.dir
 	members map[string]reachapi.Member // by object ID

@@ -39,7 +39,7 @@ func applyToFleet(t *testing.T, files tree) (writes, output string) {
 		io.WriteString(w, cluster[r.URL.Path])
 	}))
 	var out strings.Builder
-	c := applyCommand()
+	c := applyCommand(nil)
 	c.SilenceUsage, c.SilenceErrors = true, true
 	c.SetIn(strings.NewReader("n\n"))
 	c.SetOut(&out)

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/compose"
+	"muster/cmd/muster/compose/draft"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
 	"muster/node/frameworks/reach"
@@ -36,7 +36,7 @@ type change struct {
 	MovedTags []string `json:"movedTags,omitempty"` // see marathon.DefinitionChange
 	Release   any      `json:"release,omitempty"`   // for a project, instead of Before and After
 
-	draft   *compose.Draft // for a project
+	draft   *draft.Release // for a project
 	reach   []reach.Effect // from the dry run of a service
 	request any            // for store.apply
 	object  object         // for store.remove
@@ -51,7 +51,7 @@ type plan struct {
 
 	defined map[string]bool  // the objects that a file defines, such as "service /web"
 	matched map[string]int   // how many of them exist, by kind
-	drafts  []*compose.Draft // of all projects, because one without differences may have to build its images
+	drafts  []*draft.Release // of all projects, because one without differences may have to build its images
 }
 
 // destructiveEffects describes for cli.Approve the removals that stop work or delete data.

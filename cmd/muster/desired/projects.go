@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/compose"
+	"muster/cmd/muster/compose/draft"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/node/frameworks/projects"
@@ -29,14 +29,14 @@ const (
 
 // findProjects returns the projects in dir, or below a group's directory in it. It never looks into a project, whose
 // files are all its own.
-func findProjects(dir, group string) (found []compose.Source, _ error) {
+func findProjects(dir, group string) (found []draft.Source, _ error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	isProject := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return compose.IsProjectFile(e.Name()) })
+	isProject := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return draft.IsProjectFile(e.Name()) })
 	if isProject && group != "" {
-		return []compose.Source{{Dir: dir, Parent: strings.TrimSuffix(path.Dir(group), "/")}}, nil
+		return []draft.Source{{Dir: dir, Parent: strings.TrimSuffix(path.Dir(group), "/")}}, nil
 	}
 
 	for _, e := range entries {
@@ -72,9 +72,9 @@ func (s *session) addProjects(p *plan, prune bool) error {
 	for _, source := range sources {
 		source.Prune = prune
 		source.Assumed = s.assumed
-		draft, err := source.Prepare(s.cmd, s.nodes)
+		release, err := s.planRelease(s.cmd, s.nodes, source)
 		if err == nil {
-			err = p.addProject(draft, prune)
+			err = p.addProject(release, prune)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", source.Dir, describe(err)))
@@ -86,8 +86,8 @@ func (s *session) addProjects(p *plan, prune bool) error {
 	return s.addUndefinedProjects(p)
 }
 
-func (p *plan) addProject(d *compose.Draft, prune bool) error {
-	c := change{Kind: projectNoun, ID: d.Project, Action: update, Release: d.Details(), draft: d}
+func (p *plan) addProject(d *draft.Release, prune bool) error {
+	c := change{Kind: projectNoun, ID: d.Project, Action: update, Release: d.Details, draft: d}
 	if p.defined[c.String()] {
 		return fmt.Errorf("another directory already defines the %v", c)
 	}
@@ -112,7 +112,7 @@ func (p *plan) addProject(d *compose.Draft, prune bool) error {
 	if d.IsNew {
 		c.Action = create
 	}
-	if d.Differs() {
+	if d.Differs {
 		p.Changes = append(p.Changes, c)
 	}
 	if !prune {
@@ -167,7 +167,7 @@ func (s *session) addUndefinedProjects(p *plan) error {
 }
 
 // printProject prints the changes of a release below the project's name.
-func printProject(out *output.Printer, d *compose.Draft) {
+func printProject(out *output.Printer, d *draft.Release) {
 	var text strings.Builder
 	d.Print(&output.Printer{W: &text, Width: out.Width})
 	for line := range strings.Lines(text.String()) {
@@ -191,7 +191,7 @@ func (p *plan) allReach() []reach.Effect {
 func (s *session) deployProjects(p *plan) (unfinished bool, _ error) {
 	var errs []error
 	for _, d := range p.drafts {
-		err := d.Deploy(s.cmd, s.nodes)
+		err := d.Deploy()
 		if err == nil && cli.Waits(s.cmd) {
 			var status projects.Status
 			err = s.get(projectapi.Path+"/"+d.Project, &status)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/cmd/muster/compose"
+	"muster/cmd/muster/compose/draft"
 )
 
 func TestProjectOwnsAllFilesInItsDirectory(t *testing.T) {
@@ -15,7 +15,7 @@ func TestProjectOwnsAllFilesInItsDirectory(t *testing.T) {
 		"README.md": "", "shop/compose.yaml": "", "shop/services/api/compose.yaml": "", "shop/configs/a.yaml": "",
 		"team-a/blog/docker-compose.yml": "",
 	})
-	want := []compose.Source{
+	want := []draft.Source{
 		{Dir: filepath.Join(dir, "shop")}, {Dir: filepath.Join(dir, "team-a", "blog"), Parent: "/team-a"},
 	}
 	if got, err := findProjects(dir, ""); err != nil || !reflect.DeepEqual(got, want) {

@@ -63,7 +63,7 @@ func execute(t *testing.T, args ...string) error {
 		io.WriteString(w, `{"group": "/etl"}`)
 	}))
 	defer server.Close()
-	c, commands := &cobra.Command{}, desired.Commands()
+	c, commands := &cobra.Command{}, desired.Commands(nil)
 	c.AddCommand(commands...)
 	AddFlags(commands[0], commands[1], desired.Create)
 	c.SetOut(io.Discard)
