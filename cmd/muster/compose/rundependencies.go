@@ -51,7 +51,8 @@ func (r *oneOffRun) startDependencies() error {
 		return err
 	}
 
-	progress := &follower{cmd: r.cmd, nodes: r.nodes, isEnough: func(op *projects.OperationStatus) bool { return op.Started }}
+	hasStarted := func(op *projects.OperationStatus) bool { return op.Started }
+	progress := &follower{cmd: r.cmd, nodes: r.nodes, isEnough: hasStarted}
 	err = progress.follow(ctx, started)
 	if progress.op.State == projects.Superseded { // the other release has taken the dependencies over
 		return r.startDependencies()

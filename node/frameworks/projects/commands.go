@@ -47,7 +47,9 @@ func (p *Project) Select(c Cluster, kind OperationKind, cmd Command) ([]string, 
 
 // Execute starts a command for the IDs that Select has returned. It replaces the command in progress, if there is one,
 // and returns the operation's ID.
-func (p *Project) Execute(now time.Time, c Cluster, caller Caller, kind OperationKind, cmd Command, ids []string) (int, error) {
+func (p *Project) Execute(
+	now time.Time, c Cluster, caller Caller, kind OperationKind, cmd Command, ids []string,
+) (int, error) {
 	if err := checkTimeout("/timeout", cmd.Timeout); err != nil {
 		return 0, err
 	}

@@ -36,7 +36,8 @@ func TestRotatedSecretSurvivesEveryEndOfARelease(t *testing.T) {
 	for _, end := range []func(*world) *OperationStatus{(*world).cancel, (*world).promote} {
 		w := holding(t)
 		w.item.Current = 9
-		if op := end(w); w.item.Current != 9 {
+		op := end(w)
+		if w.item.Current != 9 {
 			t.Errorf("version %d is current after a release that is %s", w.item.Current, op.State)
 		}
 	}

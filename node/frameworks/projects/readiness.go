@@ -291,7 +291,8 @@ func (w *watch) observeActiveRun(now time.Time, j *Job, r Run) *Failure {
 	case elapsed(w.unplaceableSince, now) >= placementGrace:
 		return &Failure{Reason: r.Obstacle.String()}
 	case elapsed(w.waitingSince, now) >= limit:
-		return &Failure{Reason: fmt.Sprintf("not started after %v: %s", limit, cmp.Or(r.Message, "no node has accepted it"))}
+		cause := cmp.Or(r.Message, "no node has accepted it")
+		return &Failure{Reason: fmt.Sprintf("not started after %v: %s", limit, cause)}
 	}
 	return nil
 }

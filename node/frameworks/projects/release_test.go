@@ -154,7 +154,8 @@ func TestFailedOptionalDependencyIsAWarning(t *testing.T) {
 
 func TestUnhealthyServiceDoesNotKeepUnrelatedUnitsFromStarting(t *testing.T) {
 	w := newWorld(t)
-	w.submit(Submission{Units: []Unit{service("proxy", "sick", ""), migration("slow"), service("web", "v1", "", afterMigration)}})
+	web := service("web", "v1", "", afterMigration)
+	w.submit(Submission{Units: []Unit{service("proxy", "sick", ""), migration("slow"), web}})
 	w.wait(5 * time.Minute)
 	w.c.Jobs["shop.migrate"].Run.Cmd = "done"
 	if op := w.finish(); op.Failure.Name != "proxy" {
@@ -272,7 +273,8 @@ func TestHistoryIsBoundedAndKeepsTheLastSuccess(t *testing.T) {
 	w.elect()
 	status, kept := w.status(), w.p.Retained().Items
 	if len(status.Releases) != KeptReleases || status.Current != 1 || len(w.entries) != KeptReleases+2 {
-		t.Errorf("got %d releases in %d entries, and the current one is %d", len(status.Releases), len(w.entries), status.Current)
+		t.Errorf("got %d releases in %d entries, and the current one is %d",
+			len(status.Releases), len(w.entries), status.Current)
 	}
 	if !slices.ContainsFunc(kept, func(i Item) bool { return i.Version == 1 }) {
 		t.Errorf("the config of the current release is not among %+v", kept)

@@ -125,7 +125,8 @@ func keepPortMappings(fields map[string]any, deployed *definition.App) {
 
 	mappings, _ := container["portMappings"].([]any)
 	for _, m := range deployed.Container.PortMappings {
-		if !slices.ContainsFunc(declared, func(d definition.PortMapping) bool { return d.ContainerPort == m.ContainerPort }) {
+		samePort := func(d definition.PortMapping) bool { return d.ContainerPort == m.ContainerPort }
+		if !slices.ContainsFunc(declared, samePort) {
 			mappings = append(mappings, m)
 		}
 	}

@@ -68,7 +68,8 @@ func TestJobDigestIsStableAndIgnoresNetworks(t *testing.T) {
 func FuzzSubmission(f *testing.F) {
 	f.Add([]byte(encode(application(2, "", ""))))
 	f.Add([]byte(`{"units": [{"kind": "job", "definition": null}, {"kind": "service"}]}`))
-	f.Add([]byte(encode(Submission{Units: []Unit{service("new", "", `"expose": 1, "container": [],`)}, Remove: []string{"/shop/web"}})))
+	malformed := service("new", "", `"expose": 1, "container": [],`)
+	f.Add([]byte(encode(Submission{Units: []Unit{malformed}, Remove: []string{"/shop/web"}})))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var sub Submission
 		if json.Unmarshal(text, &sub) != nil {

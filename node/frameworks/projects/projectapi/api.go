@@ -74,8 +74,8 @@ func (f *Feature) handler(serve func(*request) error) feature.Handler {
 			return apierror.Translate(err)
 		}
 		if !req.grant.CoversGroup(projects.Group(req.name)) {
-			return feature.Errorf(http.StatusForbidden, "you are limited to group %s, which does not contain the project %s",
-				req.grant.Group, req.name)
+			return feature.Errorf(http.StatusForbidden,
+				"you are limited to group %s, which does not contain the project %s", req.grant.Group, req.name)
 		}
 		if r.Method != http.MethodGet && req.isReadOnly(f.cfg.ACLs) {
 			return feature.Errorf(http.StatusForbidden, "Principal '%s' is not authorized to change the project %s",
@@ -229,7 +229,8 @@ func serveAction(r *request) error {
 	}
 
 	kind := projects.OperationKind(r.action)
-	isCommand := slices.Contains([]projects.OperationKind{projects.Stop, projects.Start, projects.Restart, projects.Down}, kind)
+	commands := []projects.OperationKind{projects.Stop, projects.Start, projects.Restart, projects.Down}
+	isCommand := slices.Contains(commands, kind)
 	switch {
 	case !isCommand && r.action != "cancel":
 		return r.errUnknownAction()

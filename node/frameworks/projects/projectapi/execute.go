@@ -78,7 +78,8 @@ func (f *Feature) callFor(action projects.Action) (call, error) {
 	case projects.StartRun:
 		return call{method: http.MethodPost, path: "/v1/jobs/" + a.ID + "/runs"}, nil
 	case projects.StopRun:
-		return call{method: http.MethodPost, path: "/v1/jobs/" + a.ID + "/runs/" + a.Run + "/actions/stop", mayBeMissing: true}, nil
+		path := "/v1/jobs/" + a.ID + "/runs/" + a.Run + "/actions/stop"
+		return call{method: http.MethodPost, path: path, mayBeMissing: true}, nil
 	}
 	return call{}, fmt.Errorf("unknown action %T", action)
 }
@@ -148,7 +149,8 @@ func (f *Feature) send(ctx context.Context, caller projects.Caller, c call) (*re
 
 	w := &response{header: http.Header{}, err: feature.Errorf(http.StatusBadRequest, "invalid path %.300q", c.path)}
 	target := url.URL{Path: c.path, RawQuery: c.query.Encode()}
-	r, err := http.NewRequestWithContext(context.WithValue(ctx, responseKey{}, w), c.method, target.String(), bytes.NewReader(body))
+	ctx = context.WithValue(ctx, responseKey{}, w)
+	r, err := http.NewRequestWithContext(ctx, c.method, target.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

@@ -213,7 +213,8 @@ func (l *leader) store(ctx context.Context, e *entry) error {
 		})
 		if err != nil {
 			e.project = nil
-			return feature.WithDefaultStatus(fmt.Errorf("store the project %s: %w", e.name, err), http.StatusServiceUnavailable)
+			err = fmt.Errorf("store the project %s: %w", e.name, err)
+			return feature.WithDefaultStatus(err, http.StatusServiceUnavailable)
 		}
 	}
 	e.publish(len(writes) > 0)

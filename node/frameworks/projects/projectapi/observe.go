@@ -134,7 +134,8 @@ func complete(sv *projects.Service, v *marathon.App) {
 		sv.Wait = a.WaitMessage
 	}
 	if f := v.LastFailure; f != nil {
-		sv.LastFailure = &projects.Failure{Reason: fmt.Sprintf("%s (on %s)", cmp.Or(f.Message, f.State), f.Host), Task: f.TaskID}
+		reason := fmt.Sprintf("%s (on %s)", cmp.Or(f.Message, f.State), f.Host)
+		sv.LastFailure = &projects.Failure{Reason: reason, Task: f.TaskID}
 	}
 
 	for _, t := range *v.Tasks {

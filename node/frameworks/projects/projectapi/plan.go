@@ -54,7 +54,9 @@ func (f *Feature) check(
 }
 
 // checkItems returns the values of the parameter assume.
-func (f *Feature) checkItems(ctx context.Context, caller projects.Caller, c projects.Cluster, items []projects.Item) (assumed []string, _ error) {
+func (f *Feature) checkItems(
+	ctx context.Context, caller projects.Caller, c projects.Cluster, items []projects.Item,
+) (assumed []string, _ error) {
 	for _, item := range items {
 		assumed = append(assumed, item.Key())
 		stored, _ := c.Lookup(item.Kind, item.Name)
@@ -74,7 +76,9 @@ func (f *Feature) checkItems(ctx context.Context, caller projects.Caller, c proj
 	return assumed, nil
 }
 
-func (f *Feature) checkServices(ctx context.Context, caller projects.Caller, pr *projects.Proposal, assumed []string, out *review) error {
+func (f *Feature) checkServices(
+	ctx context.Context, caller projects.Caller, pr *projects.Proposal, assumed []string, out *review,
+) error {
 	if len(pr.Services.Definitions) == 0 {
 		return nil
 	}
@@ -99,7 +103,9 @@ func (f *Feature) checkServices(ctx context.Context, caller projects.Caller, pr 
 	return nil
 }
 
-func (f *Feature) checkJob(ctx context.Context, caller projects.Caller, text json.RawMessage, assumed []string, out *review) error {
+func (f *Feature) checkJob(
+	ctx context.Context, caller projects.Caller, text json.RawMessage, assumed []string, out *review,
+) error {
 	var plan struct {
 		Before, After map[string]any
 		Obstacle      *placement.Obstacle
