@@ -238,6 +238,13 @@ func (op *operation) includes(steps []step, redefined map[string]bool) bool {
 			if own.Verb == await && !slices.EqualFunc(own.Gates, s.Gates, sameGate) {
 				return false
 			}
+			lacks := func(item Item) bool {
+				isSame := func(other Item) bool { return other.Key() == item.Key() && other.Version == item.Version }
+				return !slices.ContainsFunc(own.Items, isSame)
+			}
+			if s.Verb == useItems && slices.ContainsFunc(s.Items, lacks) {
+				return false
+			}
 			return own.ID == s.ID && own.Verb == s.Verb && (s.Definition == nil || own.Source == s.Source)
 		}
 		at := slices.IndexFunc(op.steps, covers)

@@ -1,6 +1,7 @@
 package projects
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,10 +51,15 @@ func (p *Project) PrepareRollback(c Cluster, request RollbackRequest) (*Proposal
 		}
 		proposal.addItems(c, m.Items)
 	}
+	others := slices.DeleteFunc(r.otherItems(target.Members), c.isCurrent)
+	proposal.addItems(c, others)
 	next, first, last, h := r.layout()
 	proposal.addOthers(c, h, next, slices.Concat(first, last))
 
 	proposal.plan = func(map[string]bool) (l stepList) {
+		if len(others) > 0 {
+			l.add(step{Verb: useItems, Name: itemsName, Items: others, Quiet: true})
+		}
 		r.addSteps(&l)
 		l.addRestartOfOthers(proposal.Items)
 		return l
@@ -72,6 +78,25 @@ func (p *Project) checkReversible(target *release, r *restorePlan) error {
 		}
 	}
 	return nil
+}
+
+// otherItems returns the items of a release's services that no target uses. A later release may have made other
+// versions current without reaching those services, which would get them with their next restart.
+func (r *restorePlan) otherItems(members map[string]member) []Item {
+	newest := map[string]Item{}
+	for _, m := range members {
+		for _, item := range m.Items {
+			if m.App != nil && r.c.isStored(item) && item.Version > newest[item.Key()].Version {
+				newest[item.Key()] = item
+			}
+		}
+	}
+	for _, m := range r.targets {
+		for _, item := range m.Items {
+			delete(newest, item.Key())
+		}
+	}
+	return slices.SortedFunc(maps.Values(newest), func(a, b Item) int { return cmp.Compare(a.Key(), b.Key()) })
 }
 
 func (p *Project) selectRollback(c Cluster, number int) (*release, *restorePlan, error) {
