@@ -120,6 +120,14 @@ func (w *world) recordRestart(a *definition.App) {
 	}
 }
 
+// recordEarlyStart is called before a user scales a service. A new one has no instances until the release reaches it.
+func (w *world) recordEarlyStart(a *definition.App) {
+	hasRun := func(t *attempt) bool { return w.runsConfiguration(t, a) }
+	if w.hasReleases() && a.Instances == 0 && !slices.ContainsFunc(w.byOwner[a.ID], hasRun) {
+		w.recordRestart(a)
+	}
+}
+
 func (w *world) configContent(version int) int {
 	contents := w.project.config.Contents
 	if version < 1 || version > len(contents) {
@@ -156,7 +164,9 @@ func (w *world) checkReleaseLaunch(a *attempt) {
 	mayStart := func(m *manifest) bool {
 		return !slices.ContainsFunc(m.needs(name), func(need string) bool { return !w.hasSucceeded(m, need) })
 	}
-	if isFirst && !r.overridden[a.owner] && !slices.ContainsFunc(candidates, mayStart) {
+	op := w.project.status.Deployment
+	isFromSnapshot := r.restoredAt != 0 && (op == nil || !op.State.IsActive())
+	if isFirst && !isFromSnapshot && !r.overridden[a.owner] && !slices.ContainsFunc(candidates, mayStart) {
 		w.fail("release-order", "%s starts with code %d before its dependencies have succeeded", a.id, b.code)
 	}
 }

@@ -155,6 +155,7 @@ func (w *world) updateService(st step) {
 func (w *world) scaleService(st step) {
 	w.releases.overridden[st.args[0]] = true
 	w.change(st.args[0], func(a *definition.App) (*definition.App, error) {
+		w.recordEarlyStart(a)
 		return a.Scaled(float64(st.number(1)))
 	})
 }
