@@ -221,6 +221,14 @@ func (op *operation) closedGate(i int) int {
 	return -1
 }
 
+// describeWait returns the status of step i while it waits for another, unless both have the same service or job.
+func (op *operation) describeWait(i, blocker int) string {
+	if op.steps[blocker].ID == op.steps[i].ID {
+		return ""
+	}
+	return "waiting for " + op.steps[blocker].Name
+}
+
 // advanceStep moves a step through as many states as it can.
 func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, isStageOpen bool) *Failure {
 	s := &op.steps[i]
@@ -238,7 +246,7 @@ func (p *Project) advanceStep(now time.Time, c Cluster, op *operation, i int, is
 			if blocker >= 0 && op.steps[blocker].ID == s.ID && s.Verb == run { // its own definition is being stored
 				w.status = ""
 			} else if blocker >= 0 && (s.Definition != nil || s.Verb == run) {
-				w.status = "waiting for " + op.steps[blocker].Name
+				w.status = op.describeWait(i, blocker)
 			}
 			return nil
 		}

@@ -352,3 +352,14 @@ func TestJobNeverWaitsForItself(t *testing.T) {
 		}
 	}
 }
+
+func TestJobIsNotReportedAsWaitingForItself(t *testing.T) {
+	w := running(t)
+	w.submit(application(2, "", ""))
+	w.wait(time.Second)
+	for _, s := range w.status().Deployment.Steps {
+		if s.Status == "waiting for "+s.Name {
+			t.Errorf("%s has the status %q", s.Name, s.Status)
+		}
+	}
+}
