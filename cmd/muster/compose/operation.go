@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,14 +49,14 @@ type follower struct {
 	id      int
 	op      *projects.OperationStatus // as last seen
 
-	printed    map[string]string // the last status, by ID
+	printed    map[string][]string // the statuses in order, by ID
 	hasFailure bool
 }
 
 // follow returns when the operation has ended or isEnough. The error describes any failure.
 func (f *follower) follow(ctx context.Context, started projectapi.Started) error {
 	f.id = started.Operation
-	f.printed = map[string]string{}
+	f.printed = map[string][]string{}
 	isDone := f.update(started.Project)
 	if !isDone {
 		if err := cli.AwaitForever(ctx, func() (bool, error) { return f.watch(ctx) }); err != nil {
@@ -115,15 +116,31 @@ func (f *follower) update(status *projects.Status) (isDone bool) {
 		}
 	}
 	for _, s := range op.Steps {
-		if normalized := serviceclient.NormalizeStatus(s.Status); s.Status != "" && normalized != f.printed[s.ID] {
-			f.printed[s.ID] = normalized
-			output.Notef(f.cmd, "%s: %s", s.Name, s.Status)
-		}
+		f.printStep(s)
 	}
 	for _, text := range op.Warnings {
 		f.nodes.Warn(text)
 	}
 	return !op.State.IsActive() || op.Held || op.Stalled != "" || (f.isEnough != nil && f.isEnough(op))
+}
+
+// printStep prints each status once, because a crashing service alternates between a few. Only a success is repeated.
+func (f *follower) printStep(s projects.StepStatus) {
+	status := serviceclient.NormalizeStatus(s.Status)
+	earlier := f.printed[s.ID]
+	if s.Done && len(earlier) > 0 {
+		earlier = earlier[len(earlier)-1:]
+	}
+	if status == "" || slices.Contains(earlier, status) {
+		return
+	}
+	f.printed[s.ID] = append(f.printed[s.ID], status)
+	output.Notef(f.cmd, "%s: %s", s.Name, s.Status)
+}
+
+// suggest returns a quoted command for the project. Without the name, it would select that of the working directory.
+func (f *follower) suggest(command string) string {
+	return fmt.Sprintf("`muster compose -p %s %s`", f.project.Name, command)
 }
 
 func describeCause(failure *projects.Failure) string {
@@ -148,8 +165,8 @@ func (f *follower) describeInterruption(err error) error {
 	if f.op.Release == 0 {
 		return fmt.Errorf("%w\nThe cluster continues with the command", err)
 	}
-	return fmt.Errorf("%w\nThe cluster continues with release %d: see `muster compose history`, or undo it with "+
-		"`muster compose cancel`", err, f.op.Release)
+	return fmt.Errorf("%w\nThe cluster continues with release %d: see %s, or undo it with %s",
+		err, f.op.Release, f.suggest("history"), f.suggest("cancel"))
 }
 
 // result returns the error of the operation as it was last seen.
@@ -158,10 +175,10 @@ func (f *follower) result() error {
 	switch {
 	case op.Stalled != "":
 		return fmt.Errorf("release %d cannot continue: %s\nResume the rollout with `muster service resume`, or undo the "+
-			"release with `muster compose cancel`", op.Release, op.Stalled)
+			"release with %s", op.Release, op.Stalled, f.suggest("cancel"))
 	case op.State == projects.Superseded:
-		return fmt.Errorf("another command has changed the project %s before this one had finished: see "+
-			"`muster compose ps` and `muster compose history`", f.project.Name)
+		return fmt.Errorf("another command has changed the project %s before this one had finished: see %s and %s",
+			f.project.Name, f.suggest("ps"), f.suggest("history"))
 	case op.Failure == nil:
 		return nil
 	}
@@ -184,7 +201,7 @@ func (f *follower) describeOutcome() (text string) {
 		differs = differs || !r.Ran
 	}
 	if differs {
-		text += "\nDeploy a fix, or restore the rest with `muster compose rollback --force` if its data allows that"
+		text += "\nDeploy a fix, or restore the rest with " + f.suggest("rollback --force") + " if its data allows that"
 	}
 	if len(op.NotDeployed) > 0 && op.Release != 0 {
 		text += fmt.Sprintf("\nnot deployed yet: %s; run `muster compose up` again to continue",

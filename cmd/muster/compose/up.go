@@ -201,7 +201,8 @@ func showSubmitted(c *cobra.Command, started projectapi.Started) error {
 	if op.Release == 0 {
 		return output.Result(c, op, "nothing has changed, so there is no new release")
 	}
-	return output.Result(c, op, "submitted release %d: see `muster compose history`", op.Release)
+	return output.Result(c, op, "submitted release %d: see `muster compose -p %s history`",
+		op.Release, started.Project.Name)
 }
 
 // showResult prints the state of the project after a release. failure is the release's error, or nil.

@@ -158,7 +158,7 @@ func (p *Project) Cancel(c Cluster, caller Caller) (int, error) {
 	op := p.state.Deployment
 	switch {
 	case !op.isActive():
-		return 0, conflict("the project %s has no release in progress: `muster compose rollback` restores an "+
+		return 0, conflict("the project %s has no release in progress: `muster compose -p %[1]s rollback` restores an "+
 			"earlier one", p.Name)
 	case op.isCleaningUp():
 		return op.ID, nil
