@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"muster/node/feature"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
@@ -96,11 +97,28 @@ func (f *Feature) checkServices(
 	}
 	for _, change := range plan.Changes {
 		if !slices.Contains(pr.Removed, change.ID) {
+			setItemVersions(change.After, pr.Items)
 			out.changes = append(out.changes, change)
 			out.redefined[change.ID] = true
 		}
 	}
 	return nil
+}
+
+// setItemVersions corrects a planned definition. The scheduler assumes a new version of each item, but a rollback makes
+// an earlier one current.
+func setItemVersions(planned any, items []projects.Item) {
+	fields, _ := planned.(map[string]any)
+	for _, item := range items {
+		references, _ := fields[string(item.Kind)+"s"].(map[string]any)
+		for _, value := range references {
+			reference, _ := value.(map[string]any)
+			source, _ := reference["source"].(string)
+			if source != "" && definition.Path(source, "/") == item.Name && reference["version"] == nil {
+				reference["resolvedVersion"] = item.Version
+			}
+		}
+	}
 }
 
 func (f *Feature) checkJob(
