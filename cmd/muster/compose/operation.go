@@ -174,8 +174,8 @@ func (f *follower) result() error {
 	op := f.op
 	switch {
 	case op.Stalled != "":
-		return fmt.Errorf("release %d cannot continue: %s\nResume the rollout with `muster service resume`, or undo the "+
-			"release with %s", op.Release, op.Stalled, f.suggest("cancel"))
+		return fmt.Errorf("release %d cannot continue: %s\nResume the rollout with `muster service resume %s/SERVICE`, "+
+			"or undo the release with %s", op.Release, op.Stalled, projects.Group(f.project.Name), f.suggest("cancel"))
 	case op.State == projects.Superseded:
 		return fmt.Errorf("another command has changed the project %s before this one had finished: see %s and %s",
 			f.project.Name, f.suggest("ps"), f.suggest("history"))

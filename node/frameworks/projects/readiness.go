@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/offers/extension/composelabel"
 )
 
 const (
@@ -184,7 +185,8 @@ func (w *watch) describe(now time.Time, s *step, at progress, sv *Service) {
 
 	switch {
 	case w.phase == held && !w.inWaves:
-		w.status = fmt.Sprintf("the canary is ready: run `muster service promote %s`, or `muster compose cancel`", s.ID)
+		w.status = fmt.Sprintf("the canary is ready: run `muster service promote %s`, or `muster compose -p %s cancel`",
+			s.ID, sv.App.Labels[composelabel.Project])
 	case w.phase < started && elapsed(w.waitingSince, now) >= offerGrace:
 		w.status += "; " + sv.Wait
 	case !w.wasPending && s.Definition == nil && at.Mark == "":

@@ -2,11 +2,13 @@ package projects
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
+	"muster/offers/extension/composelabel"
 )
 
 func TestServiceWithoutAVerdictBecomesReadyOrFails(t *testing.T) {
@@ -67,5 +69,14 @@ func TestServiceWithoutAVerdictBecomesReadyOrFails(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestHeldCanarySuggestsCancelingItsOwnProject(t *testing.T) {
+	w := &watch{phase: held}
+	a := &definition.App{Labels: map[string]string{composelabel.Project: "shop/staging"}}
+	w.describe(time.Time{}, &step{ID: "/shop/staging/web"}, progress{}, &Service{App: a})
+	if want := "`muster compose -p shop/staging cancel`"; !strings.Contains(w.status, want) {
+		t.Errorf("got %q, want it to suggest %s", w.status, want)
 	}
 }
