@@ -70,8 +70,10 @@ func (sv *Service) canariesWanted() int {
 }
 
 // chooseCanaries picks the indexes whose instances are replaced by canaries. It prefers indexes that already have a
-// canary, and then the lowest reachable ones. The choice is therefore stable without being stored.
-func (sv *Service) chooseCanaries(candidates []*Instance) {
+// canary, and then the lowest reachable ones. The choice is therefore stable without being stored. If no ready
+// instance may stop, the others come first.
+func (sv *Service) chooseCanaries(candidates []*Instance, readyMayStop bool) {
+	mustStay := func(i *Instance) bool { return !readyMayStop && sv.ready(i) }
 	candidates = slices.DeleteFunc(candidates, func(i *Instance) bool { return i.Spare })
 	// A former canary that returns from being spare must not displace its successor.
 	runs := func(i *Instance) bool { return sv.isCanary(i) && i.Phase() == instance.Active }
@@ -79,7 +81,7 @@ func (sv *Service) chooseCanaries(candidates []*Instance) {
 		return cmp.Or(compareBool(runs(b), runs(a)), compareBool(sv.isCanary(b), sv.isCanary(a)),
 			compareBool(a.CutOff(), b.CutOff()),
 			compareBool(sv.agentTable.Responds(b.Agent), sv.agentTable.Responds(a.Agent)),
-			cmp.Compare(a.Index, b.Index))
+			compareBool(mustStay(a), mustStay(b)), cmp.Compare(a.Index, b.Index))
 	})
 	sv.canaryIndexes = map[int]bool{}
 	for _, i := range candidates {
@@ -107,7 +109,8 @@ func (u updater) chooseGlobalCanaries(slots []*slot) {
 			candidates = append(candidates, sl.all[0])
 		}
 	}
-	u.chooseCanaries(candidates)
+	hasStarted := slices.ContainsFunc(candidates, u.isCanary) // a canary that starts uses the budget itself
+	u.chooseCanaries(candidates, hasStarted || u.newBudget(&census{slots: slots}).spare > 0)
 }
 
 // convergeCanaries adds the canaries of a replicated service to its open slots, and kills those that must be replaced.

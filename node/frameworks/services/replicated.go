@@ -14,7 +14,7 @@ func (u updater) convergeReplicated() replicatedResult {
 	// The census depends on which spare volumes are usable, and on which indexes are meant for canaries.
 	u.volume.FindLostSpares()
 	if u.inCanary() && !u.canariesAreExtra() {
-		u.chooseCanaries(u.sortedInstances())
+		u.chooseCanaries(u.sortedInstances(), true)
 	}
 	c := u.takeCensus(u.now)
 
