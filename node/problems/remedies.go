@@ -40,14 +40,15 @@ type Repair struct {
 
 // remedy returns the remedy for a service that lacks ready instances. node is set if the problem belongs to one.
 // composeName is set for a Compose service, whose next `compose up` would undo a change by a service command.
-func (r Repair) remedy(service, composeName, node string) string {
+func (r Repair) remedy(service, project, composeName, node string) string {
 	if r.offline {
 		return offlineRemedy(service)
 	}
 	look := Remedyf("see `muster service show %s`", service)
 	fix := Remedyf("remove the cause, and restart all instances with `muster service restart %s`", service)
 	if composeName != "" {
-		fix = Remedyf("remove the cause, and restart all instances with `muster compose restart %s`", composeName)
+		fix = Remedyf("remove the cause, and restart all instances with `muster compose -p %s restart %s`",
+			project, composeName)
 	}
 	switch {
 	case r.ObstacleRemedy != "":
@@ -68,7 +69,7 @@ func (r Repair) remedy(service, composeName, node string) string {
 	}
 	switch {
 	case r.Stable > 0 && composeName != "":
-		fix = "if an update caused it, run `muster compose rollback`; otherwise " + fix
+		fix = Remedyf("if an update caused it, run `muster compose -p %s rollback`; otherwise ", project) + fix
 	case r.StableIsDefault:
 		fix = Remedyf("if an update caused it, run `muster service rollback %s`; otherwise ", service) + fix
 	case r.Stable > 0:
@@ -81,7 +82,7 @@ func (r Repair) remedy(service, composeName, node string) string {
 func (f findings) completeRemedies(s Service) {
 	for n, p := range f {
 		if p.Remedy == "" {
-			f[n].Remedy = s.Repair.remedy(p.Subject.Name, s.ComposeName, p.Node)
+			f[n].Remedy = s.Repair.remedy(p.Subject.Name, s.Project, s.ComposeName, p.Node)
 		}
 	}
 }

@@ -15,8 +15,9 @@ var update = flag.Bool("update", false, "rewrite testdata/remedies.txt")
 
 // composeServices has a problem for each remedy of a Compose service.
 const composeServices = `'services': [
-	{'id': 'a', 'composeName': 'w', 'condition': 'down', 'repair': {'unplaced': true, 'stable': 2}},
-	{'id': 'b', 'composeName': 'w', 'condition': 'down', 'repair': {'failed': true, 'stable': 1, 'stableIsDefault': true}},
+	{'id': 'a', 'project': 'p', 'composeName': 'w', 'condition': 'down', 'repair': {'unplaced': true, 'stable': 2}},
+	{'id': 'b', 'project': 'p', 'composeName': 'w', 'condition': 'down',
+		'repair': {'failed': true, 'stable': 1, 'stableIsDefault': true}},
 	{'id': 'c', 'composeName': 'w', 'noNode': true}, {'id': 'd', 'composeName': 'w', 'quarantined': true}],
 	'schedulers': [{'name': 'services', 'quarantined': [{'id': 'd'}]}]`
 

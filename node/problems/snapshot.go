@@ -152,6 +152,7 @@ type Service struct {
 	Repair       Repair
 	MixesData    bool   // see definition.App.MixesNodeData
 	ComposeName  string // its name in a Compose file; "" if it has none
+	Project      string // the qualified name of its Compose project
 
 	Unserved      string   // an exposed address that lacks an ingress node, or ""
 	BlockedDrains []string // the agents that it cannot leave, because its replacements find no node

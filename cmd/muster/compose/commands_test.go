@@ -112,6 +112,15 @@ func TestContainersHaveDockersNamesAndStates(t *testing.T) {
 	}
 }
 
+func TestExecPrefersAContainerThatIsNotStopping(t *testing.T) {
+	a := decodeApp(t, `{"instances":1,"labels":{"muster.compose.project":"p","muster.compose.service":"a"},
+		"tasks":[{"id":"old","state":"TASK_KILLING"},{"id":"new","index":0,"state":"TASK_RUNNING"}]}`)
+	list, err := (&deployed{services: []*marathon.App{a}}).running("a", 0)
+	if err != nil || list[0].ID != "new" {
+		t.Errorf("got %+v and %v", list, err)
+	}
+}
+
 func TestJobWithoutReplicasIsSkippedExceptByRun(t *testing.T) {
 	for oneOff, want := range map[string]int{"": 1, "migrate": 2} {
 		migrate := &translate.Unit{Name: "migrate", Skipped: true}

@@ -43,6 +43,7 @@ type container struct {
 	agent      string // empty if unknown
 	number     int    // the replica's index plus one
 	addsGroups bool   // the service has group_add
+	stopping   bool   // it still runs, but accepts no exec
 	global     bool   // the service is global, and has several nodes
 }
 
@@ -119,6 +120,7 @@ func serviceContainers(a *marathon.App) (list []container) {
 
 func taskContainer(a *marathon.App, t marathon.Task) container {
 	c := container{ID: t.ID, Node: t.Host, agent: t.SlaveID, State: stateCreated, Ports: formatPorts(a)}
+	c.stopping = t.State == mesos.TaskState_TASK_KILLING.String()
 	c.global = a.IsGlobal() && a.Instances > 1
 	if a.Container != nil && a.Container.Docker != nil {
 		for _, p := range a.Container.Docker.Parameters {
@@ -179,11 +181,15 @@ func exitCode(failed bool, reported int) int {
 }
 
 // running returns the running containers of a service. Unless number is 0, it returns only that replica.
+// It omits containers that are stopping, unless there are no others.
 func (d *deployed) running(name string, number int) ([]container, error) {
 	list := slices.DeleteFunc(d.containers(), func(c container) bool {
 		return c.Service != name || c.State != stateRunning || number != 0 && c.number != number
 	})
+	staying := slices.DeleteFunc(slices.Clone(list), func(c container) bool { return c.stopping })
 	switch {
+	case len(staying) > 0:
+		return staying, nil
 	case len(list) > 0:
 		return list, nil
 	case number != 0:

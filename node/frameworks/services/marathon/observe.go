@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
 	"muster/node/problems"
+	"muster/offers/extension/composelabel"
 )
 
 // Observe stores the services, backups, moves and recovery differences in a snapshot.
@@ -52,7 +53,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	s := problems.Service{
 		ID: a.App.ID, Condition: string(a.condition), Why: a.why(machines, nil), Ready: a.Ready, Wanted: a.wanted(),
 		Quarantined: a.Problem != "", NoNode: a.NoNode != "", Global: a.App.IsGlobal(), Changing: a.Changing,
-		MixesData: a.App.MixesNodeData(), ComposeName: a.App.ComposeName(),
+		MixesData: a.App.MixesNodeData(), ComposeName: a.App.ComposeName(), Project: a.App.Labels[composelabel.Project],
 	}
 	if a.Verdict.Failed() && len(a.Exited) == 0 { // a problem has a separate field for the remedy
 		s.Why = a.explain("the deployment has failed: " + a.explainedVerdict(machines, nil).Cause)
