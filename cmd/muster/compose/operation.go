@@ -138,11 +138,6 @@ func (f *follower) printStep(s projects.StepStatus) {
 	output.Notef(f.cmd, "%s: %s", s.Name, s.Status)
 }
 
-// suggest returns a quoted command for the project. Without the name, it would select that of the working directory.
-func (f *follower) suggest(command string) string {
-	return fmt.Sprintf("`muster compose -p %s %s`", f.project.Name, command)
-}
-
 func describeCause(failure *projects.Failure) string {
 	if failure.Name == "" {
 		return "it was " + failure.Reason
@@ -165,8 +160,8 @@ func (f *follower) describeInterruption(err error) error {
 	if f.op.Release == 0 {
 		return fmt.Errorf("%w\nThe cluster continues with the command", err)
 	}
-	return fmt.Errorf("%w\nThe cluster continues with release %d: see %s, or undo it with %s",
-		err, f.op.Release, f.suggest("history"), f.suggest("cancel"))
+	return fmt.Errorf("%w\nThe cluster continues with release %d: see `muster compose -p %s history`, or undo it with "+
+		"`muster compose -p %[3]s cancel`", err, f.op.Release, f.project.Name)
 }
 
 // result returns the error of the operation as it was last seen.
@@ -175,10 +170,11 @@ func (f *follower) result() error {
 	switch {
 	case op.Stalled != "":
 		return fmt.Errorf("release %d cannot continue: %s\nResume the rollout with `muster service resume %s/SERVICE`, "+
-			"or undo the release with %s", op.Release, op.Stalled, projects.Group(f.project.Name), f.suggest("cancel"))
+			"or undo the release with `muster compose -p %s cancel`",
+			op.Release, op.Stalled, projects.Group(f.project.Name), f.project.Name)
 	case op.State == projects.Superseded:
-		return fmt.Errorf("another command has changed the project %s before this one had finished: see %s and %s",
-			f.project.Name, f.suggest("ps"), f.suggest("history"))
+		return fmt.Errorf("another command has changed the project %s before this one had finished: see "+
+			"`muster compose -p %[1]s ps` and `muster compose -p %[1]s history`", f.project.Name)
 	case op.Failure == nil:
 		return nil
 	}
@@ -201,7 +197,8 @@ func (f *follower) describeOutcome() (text string) {
 		differs = differs || !r.Ran
 	}
 	if differs {
-		text += "\nDeploy a fix, or restore the rest with " + f.suggest("rollback --force") + " if its data allows that"
+		text += fmt.Sprintf("\nDeploy a fix, or restore the rest with `muster compose -p %s rollback --force` if its "+
+			"data allows that", f.project.Name)
 	}
 	if len(op.NotDeployed) > 0 && op.Release != 0 {
 		text += fmt.Sprintf("\nnot deployed yet: %s; run `muster compose up` again to continue",
