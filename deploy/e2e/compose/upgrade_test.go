@@ -91,8 +91,9 @@ func TestComposeUpRestartsNothingWithEitherRelease(t *testing.T) {
 	}
 
 	u.restartDaemon(e2e.Binary)
-	for range 2 {
-		if plan := u.Run("up", "--dry-run"); plan != onlyLabel {
+	const migratedPort = "    - publish[0].nodes: \"all\"\n" // the upgrade keeps it open until the next up
+	for _, want := range []string{onlyLabel + migratedPort, onlyLabel} {
+		if plan := u.Run("up", "--dry-run"); plan != want {
 			t.Errorf("got the plan:\n%s", plan)
 		}
 		u.Run("up")
