@@ -123,6 +123,14 @@ func TestWaitForDependenciesSupersedesNoRelease(t *testing.T) {
 	}
 }
 
+func TestDependenciesOfARunWaitForTheReleaseToEnd(t *testing.T) {
+	w := running(t)
+	w.submit(application(2, "", "sick"))
+	w.wait(15 * time.Second)
+	_, err := w.trySubmit(Submission{Units: []Unit{migration("v1")}, KeepOthers: true}, Request{})
+	w.expectError(err, "in progress")
+}
+
 func TestSupersedingReleaseStillDistributesTheEarlierItems(t *testing.T) {
 	w := holding(t)
 	w.submit(Submission{Units: []Unit{service("extra", "v3", "")}})

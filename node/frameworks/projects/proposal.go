@@ -181,6 +181,9 @@ func (p *Project) checkMayDeploy(r Request, pr *Proposal) error {
 	if op := p.state.Deployment; op.isActive() && op.hasUnappliedChanges(func(s *step) bool { return !s.Final }) {
 		return p.errInProgress(op)
 	}
+	if op := p.state.Deployment; op.isActive() && pr.keepsOthers && !op.awaitsPromotion() { // it is never the fix
+		return p.errInProgress(op)
+	}
 	if op := p.state.Command; op.isActive() && op.Passive && pr.keepsOthers && !op.hasStarted() {
 		return conflict("another command is waiting for services of %s", p.Name)
 	}
