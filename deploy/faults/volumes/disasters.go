@@ -148,21 +148,27 @@ var namesWriter = regexp.MustCompile(`instance (0 of /|1 of /files)`)
 // onlyCandidate matches a missing volume whose remedy names a single volume to attach.
 var onlyCandidate = regexp.MustCompile(`instance (\d+) of (\S+) no longer exists.* which may be (\S+) on \S+$`)
 
+var missingIndex = regexp.MustCompile(`instance (\d+) of \S+ no longer exists`)
+
 type difference struct{ ID, Kind, What, Remedy, Confirm string }
 
 // The Compose writer is stopped while it has its other name, so no task shows which of its volumes is current.
 const writerMissing = "instance 0 of /shop/writer no longer exists"
 
-var writerCandidate = regexp.MustCompile(`^(shop_writer\.\S+) on \S+ \(generation (\d+)\) may have the current data`)
+var candidateVolume = regexp.MustCompile(`^(\S+) on \S+ \(generation (\d+)\) may have the current data`)
 
-// newestWriterVolume returns the candidate with the highest generation, or "".
-func newestWriterVolume(all []difference) (id string) {
+// newestCandidate returns the volume with the highest generation that may replace a missing one, or "".
+func newestCandidate(missing difference, all []difference) (id string) {
 	highest := 0
 	for _, d := range all {
-		if match := writerCandidate.FindStringSubmatch(d.What); match != nil {
-			if generation, _ := strconv.Atoi(match[2]); generation > highest { // it has only digits
-				id, highest = match[1], generation
-			}
+		match := candidateVolume.FindStringSubmatch(d.What)
+		if match == nil {
+			continue
+		}
+		isOfWriter := strings.Contains(missing.What, writerMissing) && strings.HasPrefix(match[1], "shop_writer.")
+		generation, _ := strconv.Atoi(match[2]) // it has only digits
+		if (isOfWriter || strings.Contains(missing.Remedy, match[1])) && generation > highest {
+			id, highest = match[1], generation
 		}
 	}
 	return id
@@ -181,6 +187,7 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 	const switched, candidate = "has switched volumes since", "may have the current data"
 	complete := !slices.ContainsFunc(report.Differences, func(d difference) bool { return d.Kind == "node" })
 	for _, d := range report.Differences {
+		index, newest := missingIndex.FindStringSubmatch(d.What), newestCandidate(d, report.Differences)
 		switch only := onlyCandidate.FindStringSubmatch(d.What + "; " + d.Remedy); {
 		case d.Kind == "orphan", d.Kind == "image":
 			continue
@@ -194,9 +201,9 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		case complete && only != nil && namesWriter.MatchString(d.What):
 			t.counts["attached"]++
 			t.try(ctx, "volume recover %s --index %s --wait=false", only[3], only[1])
-		case complete && strings.Contains(d.What, writerMissing) && newestWriterVolume(report.Differences) != "":
+		case complete && index != nil && newest != "" && namesWriter.MatchString(d.What):
 			t.counts["attached"]++
-			t.try(ctx, "volume recover %s --index 0 --wait=false", newestWriterVolume(report.Differences))
+			t.try(ctx, "volume recover %s --index %s --wait=false", newest, index[1])
 		case complete && strings.Contains(d.What, candidate) && // a copy that no instance is looking for
 			(strings.Contains(d.What, "no task has used it") || !reports(switched) && !reports("no longer exists")):
 			t.counts["conflicts-discarded"]++
