@@ -45,11 +45,6 @@ func (j *job) lastRun() *finishedRun {
 	return new(slices.MaxFunc(runs, func(a, b finishedRun) int { return strings.Compare(a.CreatedAt, b.CreatedAt) }))
 }
 
-func (j *job) completed() bool {
-	last := j.lastRun()
-	return len(j.ActiveRuns) == 0 && last != nil && last.succeeded
-}
-
 // tasks returns the task IDs of the active runs, or else of the last run.
 func (j *job) tasks() (ids []string) {
 	for _, r := range j.ActiveRuns {
