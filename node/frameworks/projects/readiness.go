@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/offers/extension/composelabel"
 )
@@ -104,7 +105,7 @@ func (w *watch) observeService(now time.Time, s *step, at progress, sv *Service,
 	w.isUpdate = at.Config != "" && at.Config != sv.App.VersionInfo.LastConfigChange
 	if s.Verb == start && sv.hasTaskUpTo(at.Mark) {
 		w.phase = pending
-		return nil
+		return w.findSurvivor(now, sv)
 	}
 
 	if e := sv.Exits.Failure(); e != nil && s.Until != started {
@@ -123,6 +124,18 @@ func (w *watch) observeService(now time.Time, s *step, at progress, sv *Service,
 		return nil
 	}
 	return w.findFailure(now, s, sv, isPatient)
+}
+
+// findSurvivor fails a restart whose kill has not reached a container, as after an election.
+func (w *watch) findSurvivor(now time.Time, sv *Service) *Failure {
+	limit := dataWait
+	if grace := sv.App.KillGracePeriod; grace != nil {
+		limit += definition.Duration(*grace)
+	}
+	if elapsed(w.since, now) < limit {
+		return nil
+	}
+	return &Failure{Reason: fmt.Sprintf("a container has not stopped after %v: restart it again", limit)}
 }
 
 // isDeploying reports whether the scheduler is still changing the service, and not only others of the same deployment.

@@ -80,3 +80,14 @@ func TestHeldCanarySuggestsCancelingItsOwnProject(t *testing.T) {
 		t.Errorf("got %q, want it to suggest %s", w.status, want)
 	}
 }
+
+func TestRestartFailsIfAContainerNeverStops(t *testing.T) {
+	sv := &Service{App: &definition.App{Instances: 1, KillGracePeriod: new(3600.0)}, Tasks: []Task{{Staged: "1"}}}
+	w := watch{since: time.Unix(0, 0)}
+	for after, fails := range map[time.Duration]bool{time.Hour: false, time.Hour + dataWait: true} {
+		failure := w.observeService(w.since.Add(after), &step{Verb: start}, progress{Mark: "1"}, sv, nil)
+		if (failure != nil) != fails {
+			t.Errorf("after %v: got %v", after, failure)
+		}
+	}
+}
