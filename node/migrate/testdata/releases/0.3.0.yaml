@@ -1020,6 +1020,7 @@ deployments:
   e3dc90b8-1e9e-4428-b618-420b81786e37:
     affectedApps: [/shop/api]
     currentStep: 1
+    rollbackVersions: {/shop/api: 1}
     steps: [{actions: [{action: RestartApplication, app: /shop/api, canary: true}]}]
     totalSteps: 1
     version: "2027-01-05T14:02:10.225Z"

@@ -1165,6 +1165,7 @@ deployments:
   "5bb7058c-ac1f-4ed9-95f1-e9da0b565489":
     affectedApps: [/shop/api]
     currentStep: 1
+    rollbackVersions: {/shop/api: 1}
     steps: [{actions: [{action: RestartApplication, app: /shop/api, canary: true}]}]
     totalSteps: 1
     version: "2027-01-05T14:10:34.799Z"

@@ -1208,6 +1208,7 @@ deployments:
   "680b3bcd-cff0-4ec6-bbbd-2a3df9e16ac1":
     affectedApps: [/shop/api]
     currentStep: 1
+    rollbackVersions: {/shop/api: 1}
     steps: [{actions: [{action: RestartApplication, app: /shop/api, canary: true}]}]
     totalSteps: 1
     version: "2027-01-05T14:03:05.988Z"

@@ -1185,6 +1185,7 @@ deployments:
   "67f41912-a014-49ca-920a-fe439c95f7c4":
     affectedApps: [/shop/api]
     currentStep: 1
+    rollbackVersions: {/shop/api: 1}
     steps: [{actions: [{action: RestartApplication, app: /shop/api, canary: true}]}]
     totalSteps: 1
     version: "2027-01-05T14:03:59.263Z"

@@ -1240,6 +1240,7 @@ deployments:
   be5d7236-1a8c-41af-88ef-820508be5bb1:
     affectedApps: [/shop/api]
     currentStep: 1
+    rollbackVersions: {/shop/api: 1}
     steps: [{actions: [{action: RestartApplication, app: /shop/api, canary: true}]}]
     totalSteps: 1
     version: "2027-01-05T14:05:12.997Z"

@@ -1174,6 +1174,7 @@ deployments:
   b862574a-35fa-4dc7-989f-2ecc79e887d0:
     affectedApps: [/shop/api]
     currentStep: 1
+    rollbackVersions: {/shop/api: 1}
     steps: [{actions: [{action: RestartApplication, app: /shop/api, canary: true}]}]
     totalSteps: 1
     version: "2027-01-05T14:08:44.064Z"
