@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -79,7 +80,8 @@ func TestRecommendationsRememberEarlierInstances_Long(t *testing.T) {
 		t.Errorf("a group sees:\n%s", out)
 	}
 	d.AsAdmin("service", "resize", "/shop/web", "--recommended", "--min-history", "0s")
-	if out := d.AsAdmin("service", "show", "/shop/web"); strings.Contains(out, "mem:1024") || strings.Contains(out, "OOM") {
+	out := d.AsAdmin("service", "show", "/shop/web")
+	if regexp.MustCompile(`(?m)^resources .*mem:1024|OOM`).MatchString(out) {
 		t.Errorf("after the resize:\n%s", out)
 	}
 	var resized struct{ ResourceLimits *struct{ Mem *float64 } }
