@@ -74,7 +74,7 @@ func (r *Replica) setTable(t *Table) {
 	if _, secured := t.Grants[registry.SecuredKey]; secured {
 		r.MarkSecured()
 	}
-	r.table.Store(t)
+	close(r.table.Swap(t).replaced)
 	for _, g := range t.Grants {
 		if g.Role == acl.Deployer && g.Group != "" {
 			r.markLimited.Do(func() { close(r.whenLimited) })

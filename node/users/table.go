@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -21,6 +22,8 @@ type Table struct {
 	encoded []byte
 	sum     [sha256.Size]byte
 	tokens  map[[sha256.Size]byte]ownedToken // by hash
+
+	replaced chan struct{}
 }
 
 type ownedToken struct {
@@ -67,7 +70,24 @@ func Decode(encoded []byte) (*Table, error) {
 }
 
 func newTable(encoded []byte) *Table {
-	return &Table{acl.Grants{}, encoded, sha256.Sum256(encoded), map[[sha256.Size]byte]ownedToken{}}
+	return &Table{
+		Grants: acl.Grants{}, encoded: encoded, sum: sha256.Sum256(encoded),
+		tokens: map[[sha256.Size]byte]ownedToken{}, replaced: make(chan struct{}),
+	}
+}
+
+// Replaced returns a channel that is closed when the Replica that returned t has a newer table.
+func (t *Table) Replaced() <-chan struct{} { return t.replaced }
+
+// Tokens iterates over all tokens, including expired ones, with the names of their users.
+func (t *Table) Tokens() iter.Seq2[string, Token] {
+	return func(yield func(string, Token) bool) {
+		for _, token := range t.tokens {
+			if !yield(token.user, token.Token) {
+				return
+			}
+		}
+	}
 }
 
 // Verify returns the user that a token belongs to, and when the token expires. The lookup is by hash, so its timing
