@@ -37,6 +37,8 @@ func TestDefaultsRejectInvalidSettings(t *testing.T) {
 		"one port for HTTP and HTTPS":           {Ingress: Ingress{IngressHTTPPort: 443}},
 		"invalid ingress port":                  {Ingress: Ingress{IngressHTTPSPort: 70000}},
 		"invalid ACME contact":                  {Ingress: Ingress{ACMEEmail: "Ops <ops@example.org>"}},
+		"login URL without TLS":                 {Ingress: Ingress{IngressLoginURL: "http://muster.test"}},
+		"login URL with a path":                 {Ingress: Ingress{IngressLoginURL: "https://muster.test/ui"}},
 		"ACME directory without TLS":            {Ingress: Ingress{ACMEDirectory: "http://ca.test/dir"}},
 		"missing certificate directory":         {Ingress: Ingress{IngressNode: true, IngressCertDir: "/missing"}},
 		"a negative heartbeat":                  {Heartbeat: -1},

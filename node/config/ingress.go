@@ -23,6 +23,8 @@ type Ingress struct {
 
 	IngressTrustedProxies string `key:"ingress_trusted_proxies" list:"," unset:"none" example:"192.0.2.7,10.1.0.0/24" help:"load balancers that may report a client's address and scheme to the ingress, such as {}"`
 	IngressProxyProtocol  bool   `key:"ingress_proxy_protocol" help:"require a PROXY protocol header, version 1 or 2, on connections from ingress_trusted_proxies"`
+
+	IngressLoginURL string `key:"ingress_login_url" unset:"the API address of a voter" example:"https://muster.example.org" help:"address of the web UI at which the users of routes with login sign in, such as {}"`
 }
 
 // TrustedProxies returns the networks in ingress_trusted_proxies.
@@ -76,10 +78,19 @@ func (c Ingress) checkIngress() error {
 	if u, err := url.Parse(c.ACMEDirectory); c.ACMEDirectory != "" && (err != nil || u.Scheme != "https" || u.Host == "") {
 		return fmt.Errorf("%w: acme_directory: %q is not an https URL", ErrConfig, c.ACMEDirectory)
 	}
+	if c.IngressLoginURL != "" && !isHTTPSOrigin(c.IngressLoginURL) {
+		return fmt.Errorf("%w: ingress_login_url: %q is not an https URL without a path", ErrConfig, c.IngressLoginURL)
+	}
 	for name, path := range map[string]string{"ingress_cert_dir": c.IngressCertDir, "acme_ca_file": c.ACMECAFile} {
 		if _, err := os.Stat(path); c.IngressNode && path != "" && err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrConfig, name, err)
 		}
 	}
 	return nil
+}
+
+// isHTTPSOrigin reports whether text is https://HOST, with an optional port and final slash.
+func isHTTPSOrigin(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Hostname() != "" && strings.TrimSuffix(text, "/") == "https://"+u.Host
 }

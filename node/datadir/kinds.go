@@ -99,6 +99,7 @@ var Kinds = []Kind{
 	{Pattern: "cluster-network/addresses.json", Protection: Checksum},
 	{Pattern: "cluster-network/ingress/certificates.json", Protection: Checksum},
 	{Pattern: "cluster-network/ingress/acme-failures.json", Protection: Checksum},
+	{Pattern: "cluster-network/ingress/login.json", Protection: Checksum},
 
 	// These are verified by a digest or rewritten when they are used.
 	{Pattern: "agent/checkpoint/essentials"},
