@@ -112,6 +112,7 @@ func startProbeMachine(t *testing.T) *e2e.Machine {
 	e2e.NoError(t, m.Boot(m.Node.Dir))
 	e2e.NoError(t, m.Shell(`printf %s "$TEXT" >/etc/resolv.conf`, "TEXT="+readProbeFile(t, "resolv.conf")))
 	e2e.FormCluster(t, machines)
+	e2e.AwaitLeader(t, machines)
 
 	busybox, err := exec.LookPath("busybox")
 	e2e.NoError(t, err)
