@@ -132,6 +132,9 @@ type Backend struct {
 	Index *int   `json:"index,omitempty"` // the instance index, if the task has one
 	State State  `json:"state"`
 
+	// Canary means that the task runs an update that awaits promotion. It is set only if the service has routes.
+	Canary bool `json:"canary,omitempty"`
+
 	// LeaderState is the state that the leader has sent. It is set only if an offline node has changed State.
 	LeaderState State `json:"leader_state,omitempty"`
 

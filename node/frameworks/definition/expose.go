@@ -1,7 +1,10 @@
 package definition
 
 import (
+	"cmp"
 	"encoding/json"
+	"math"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +19,63 @@ type Expose struct {
 	Protocol     string  `json:"protocol,omitempty" enum:"http h2c"`
 	Certificate  string  `json:"certificate,omitempty" enum:"auto file acme cluster none"`
 	RedirectHTTP bool    `json:"redirectHttp,omitempty"`
+
+	CertificateSecret string `json:"certificateSecret,omitempty" since:"8"` // holds a PEM chain and its key
+
+	AllowAddresses []string   `json:"allowAddresses,omitempty" since:"8"` // IP addresses and networks
+	RateLimit      *RateLimit `json:"rateLimit,omitempty" since:"8"`
+	PasswordSecret string     `json:"passwordSecret,omitempty" since:"8"` // holds an htpasswd file
+	Login          string     `json:"login,omitempty" since:"8"`          // the group whose users may sign in
+
+	RedirectTo    string `json:"redirectTo,omitempty" since:"8"`
+	StripPath     bool   `json:"stripPath,omitempty" since:"8"`
+	Sticky        bool   `json:"sticky,omitempty" since:"8"`
+	CanaryPercent *int   `json:"canaryPercent,omitempty" since:"8"` // nil gives each instance the same share
+
+	IgnoreErrors bool  `json:"ignoreErrors,omitempty" since:"8"` // responses with 5xx do not fail a deployment
+	AccessLog    *bool `json:"accessLog,omitempty" since:"8"`    // nil means true
+}
+
+// RateLimit limits the requests that each client may send to a route.
+type RateLimit struct {
+	PerSecond float64 `json:"perSecond" since:"8"`
+	Burst     int     `json:"burst,omitempty" since:"8"` // 0 for the default; see EffectiveBurst
+}
+
+// EffectiveBurst returns how many requests a client may send without a pause.
+func (l RateLimit) EffectiveBurst() int { return cmp.Or(l.Burst, int(math.Ceil(l.PerSecond))) }
+
+// CertificateSource returns where the certificate of the route's host comes from, as a route.CertificateSource.
+func (e Expose) CertificateSource() string {
+	if e.CertificateSecret != "" {
+		return "secret"
+	}
+	return cmp.Or(e.Certificate, "auto")
+}
+
+// RequiresHTTPS reports whether plain HTTP is redirected. Passwords and sessions must not travel unencrypted, unless the
+// route has no certificate because a load balancer terminates TLS.
+func (e Expose) RequiresHTTPS() bool {
+	authenticates := e.PasswordSecret != "" || e.Login != ""
+	return e.RedirectHTTP || (authenticates && e.Certificate != "none")
+}
+
+// AllowedNetworks returns AllowAddresses of a valid route as networks.
+func (e Expose) AllowedNetworks() (networks []netip.Prefix) {
+	for _, text := range e.AllowAddresses {
+		networks = append(networks, parseNetwork(text))
+	}
+	return networks
+}
+
+// parseNetwork parses a network or a single IP address. For other text it returns the zero value, which contains no
+// address.
+func parseNetwork(text string) netip.Prefix {
+	if ip, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(ip, ip.BitLen())
+	}
+	network, _ := netip.ParsePrefix(text)
+	return network
 }
 
 // Address returns the address that clients connect to: either a host and path, or a TCP port. No two services in the

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"path"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,12 +29,16 @@ func (a *App) validateExpose(v *violations) {
 		if !v.exactlyOne(at, "host and listen", e.Host != "", e.Listen != 0) {
 			continue
 		}
-		if v.unique(at, e.Address(), addresses); e.Listen != 0 {
+		v.unique(at, e.Address(), addresses)
+		v.allowedAddresses(at+"/allowAddresses", e.AllowAddresses)
+		if e.Listen != 0 {
 			v.tcpListener(at, e)
 			continue
 		}
 		v.httpRoute(at, e)
-		certificate := cmp.Or(e.Certificate, "auto")
+		v.routeAccess(at, e)
+		v.routeForwarding(at, e)
+		certificate := e.CertificateSource()
 		if first := cmp.Or(certificates[e.Host], certificate); first != certificate {
 			v.add(at+"/certificate", "got %q, but an earlier entry for %s has %q", certificate, quote(e.Host), first)
 		} else {
@@ -70,8 +75,8 @@ func (v *violations) tcpListener(at string, e Expose) {
 	if v.between(at+"/listen", float64(e.Listen), 1, maxPort); e.Listen == 80 || e.Listen == 443 {
 		v.add(at+"/listen", "got %d, which the ingress uses for HTTP: set host instead", e.Listen)
 	}
-	if e.Path != "" || e.Protocol != "" || e.Certificate != "" || e.RedirectHTTP {
-		v.add(at, "listen forwards plain TCP and cannot be combined with path, protocol, certificate or redirectHttp")
+	if !reflect.DeepEqual(e, Expose{Listen: e.Listen, Port: e.Port, AllowAddresses: e.AllowAddresses}) {
+		v.add(at, "listen forwards plain TCP and can be combined only with port and allowAddresses")
 	}
 }
 
@@ -93,6 +98,9 @@ func (v *violations) httpRoute(at string, e Expose) {
 	}
 	if e.RedirectHTTP && e.Certificate == "none" {
 		v.add(at+"/redirectHttp", `requires HTTPS, but certificate is "none"`)
+	}
+	if e.CertificateSecret != "" && e.Certificate != "" {
+		v.add(at+"/certificateSecret", "cannot be combined with certificate %s: remove one of them", quote(e.Certificate))
 	}
 }
 

@@ -140,6 +140,9 @@ func discovery(a *definition.App, ports []taskPort) *mesos.DiscoveryInfo {
 	d := &mesos.DiscoveryInfo{
 		Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: proto.String(taskName(a.ID)), Ports: &mesos.Ports{},
 	}
+	if len(a.Expose) > 0 && a.VersionInfo.LastConfigChange != "" { // the ingress recognizes canaries by it
+		d.Version = proto.String(a.VersionInfo.LastConfigChange)
+	}
 	for _, p := range ports {
 		l := map[string]string{"network-scope": "host"}
 		at := slices.IndexFunc(a.Networks, func(n definition.Network) bool { return p.in(n.Name) })

@@ -22,10 +22,11 @@ import (
 const autoPromoteWait = 10 * time.Second
 
 // inCanary reports whether the service's latest definition awaits promotion.
-func (sv *Service) inCanary() bool {
-	return sv.CanaryConfig != "" && sv.App != nil && sv.Active != nil &&
-		sv.App.VersionInfo.LastConfigChange == sv.CanaryConfig &&
-		sv.Active.VersionInfo.LastConfigChange != sv.CanaryConfig
+func (sv *Service) inCanary() bool { return awaitsPromotion(sv.CanaryConfig, sv.App, sv.Active) }
+
+func awaitsPromotion(config string, latest, active *definition.App) bool {
+	return config != "" && latest != nil && active != nil &&
+		latest.VersionInfo.LastConfigChange == config && active.VersionInfo.LastConfigChange != config
 }
 
 func (sv *Service) isCanary(i *Instance) bool { return i.Config == sv.CanaryConfig && sv.inCanary() }

@@ -27,6 +27,8 @@ type NetworkDefinition struct {
 	FailOpen  bool
 	Locality  string
 
+	CanaryConfig string // the version in the DiscoveryInfo of the canaries; empty unless an update awaits promotion
+
 	LeftBehind []string // IDs of tasks that must get no connections, because their instance continues from a copy
 
 	ComposeLabels map[string]string // nil unless the service belongs to a Compose project
@@ -101,6 +103,9 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 		d.AllowFrom, d.Routes, d.Locality = r.App.AllowFrom, routes(r.App), r.App.Locality
 		d.Published, d.Selectors = publishedPorts(r.App), portSelectors(r.App)
 		d.Aliases, d.FailOpen = r.App.Aliases, r.App.FailOpen
+		if awaitsPromotion(r.CanaryConfig, r.App, r.Active) {
+			d.CanaryConfig = r.CanaryConfig
+		}
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}
@@ -126,11 +131,29 @@ func routes(a *definition.App) (out []route.Route) {
 		out = append(out, route.Route{
 			Host: e.Host, Path: e.Path, Listen: uint16(e.Listen),
 			PortName: port.Name, Port: uint16(port.Number), PortIndex: port.Index,
-			H2C: e.Protocol == "h2c", RedirectHTTP: e.RedirectHTTP,
-			Certificate: route.CertificateSource(cmp.Or(e.Certificate, "auto")),
+			H2C: e.Protocol == "h2c", RedirectHTTP: e.RequiresHTTPS(),
+			Certificate: route.CertificateSource(e.CertificateSource()), Options: routeOptions(e),
 		})
 	}
 	return out
+}
+
+func routeOptions(e definition.Expose) route.Options {
+	o := route.Options{
+		AllowAddresses: e.AllowedNetworks(), Login: e.Login,
+		RedirectTo: e.RedirectTo, StripPath: e.StripPath, Sticky: e.Sticky, CanaryPercent: e.CanaryPercent,
+		NoAccessLog: e.AccessLog != nil && !*e.AccessLog,
+	}
+	if e.CertificateSecret != "" {
+		o.CertificateSecret = definition.Path(e.CertificateSecret, "/")
+	}
+	if e.PasswordSecret != "" {
+		o.PasswordSecret = definition.Path(e.PasswordSecret, "/")
+	}
+	if l := e.RateLimit; l != nil {
+		o.RateLimit = route.RateLimit{PerSecond: l.PerSecond, Burst: l.EffectiveBurst()}
+	}
+	return o
 }
 
 // checkExposeConflicts rejects a change that would give two services the same ingress address. It also rejects a change
@@ -151,7 +174,7 @@ func (ns *namespace) checkExposeConflicts(c Change) error {
 		for _, e := range a.Expose {
 			addresses[e.Address()] = a.ID
 			if first, ok := hosts[e.Host]; e.Host != "" && (!ok || a.ID < first.service) { // independent of map order
-				hosts[e.Host] = hostUse{a.ID, cmp.Or(e.Certificate, "auto")}
+				hosts[e.Host] = hostUse{a.ID, e.CertificateSource()}
 			}
 		}
 	}
@@ -162,7 +185,7 @@ func (ns *namespace) checkExposeConflicts(c Change) error {
 	}
 	for _, a := range changed {
 		for i, e := range a.Expose {
-			at, certificate := fmt.Sprintf("/expose(%d)", i), cmp.Or(e.Certificate, "auto")
+			at, certificate := fmt.Sprintf("/expose(%d)", i), e.CertificateSource()
 			if other, taken := addresses[e.Address()]; taken {
 				return invalid(at, "%s cannot use %s, because %s already exposes it", a.ID, e.Address(), other)
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"iter"
 	"net/netip"
+	"slices"
 )
 
 // Route publishes a port of a service on the ingress nodes.
@@ -20,6 +21,42 @@ type Route struct {
 	H2C          bool              `json:"h2c,omitempty"`           // the backends speak HTTP/2 without TLS
 	RedirectHTTP bool              `json:"redirect_http,omitempty"` // redirect plain HTTP requests to HTTPS
 	Certificate  CertificateSource `json:"certificate,omitempty"`
+
+	Options
+}
+
+// Options are the fields of a Route that only services can set. The IDs of secrets and groups are absolute.
+type Options struct {
+	CertificateSecret string `json:"certificate_secret,omitempty" since:"8"` // set with SecretCertificate
+
+	AllowAddresses []netip.Prefix `json:"allow_addresses,omitempty" since:"8"` // empty admits all clients
+	RateLimit      RateLimit      `json:"rate_limit,omitzero" since:"8"`
+	PasswordSecret string         `json:"password_secret,omitempty" since:"8"`
+	Login          string         `json:"login,omitempty" since:"8"` // the group whose users may sign in
+
+	RedirectTo    string `json:"redirect_to,omitempty" since:"8"` // a URL without a query
+	StripPath     bool   `json:"strip_path,omitempty" since:"8"`
+	Sticky        bool   `json:"sticky,omitempty" since:"8"`
+	CanaryPercent *int   `json:"canary_percent,omitempty" since:"8"` // nil gives each backend the same share
+
+	NoAccessLog bool `json:"no_access_log,omitempty" since:"8"`
+}
+
+// RateLimit limits the requests of each client. The zero value is no limit.
+type RateLimit struct {
+	PerSecond float64 `json:"per_second" since:"8"`
+	Burst     int     `json:"burst" since:"8"`
+}
+
+// IsProtected reports whether the route admits only some clients.
+func (o Options) IsProtected() bool {
+	return len(o.AllowAddresses) > 0 || o.PasswordSecret != "" || o.Login != ""
+}
+
+// AdmitsAddress reports whether AllowAddresses lets a client use the route.
+func (o Options) AdmitsAddress(client netip.Addr) bool {
+	contains := func(network netip.Prefix) bool { return network.Contains(client) }
+	return len(o.AllowAddresses) == 0 || slices.ContainsFunc(o.AllowAddresses, contains)
 }
 
 // IsMail reports whether the route forwards TCP connections to a mail server. See IsMailPort.
@@ -42,7 +79,7 @@ const (
 	FileCertificate    CertificateSource = "file"    // the operator's files
 	ACMECertificate    CertificateSource = "acme"    // the ACME CA that the operator has configured
 	ClusterCertificate CertificateSource = "cluster" // the cluster's CA
-	SecretCertificate  CertificateSource = "secret"  // a Kubernetes Secret, or else the cluster's CA
+	SecretCertificate  CertificateSource = "secret"  // a secret or a Kubernetes Secret, or else the cluster's CA
 	NoCertificate      CertificateSource = "none"    // the host is not served over HTTPS
 )
 

@@ -130,6 +130,7 @@ func (o *output) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Hos
 	isService := framework.GetPrincipal() == acl.BuiltInPrincipal && framework.GetName() != jobsFramework
 	if d != nil && isService {
 		e.backend.Locality = netmap.Locality(d.Locality)
+		e.backend.Canary = d.CanaryConfig != "" && t.GetDiscovery().GetVersion() == d.CanaryConfig
 		o.addToService(t, d, e)
 	}
 	o.addToLabeledVIPs(t, framework.GetName(), e)

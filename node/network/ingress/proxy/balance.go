@@ -41,13 +41,15 @@ func dial(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) 
 
 // tryBackends calls attempt with one backend of the route after another, until an attempt succeeds. It stops early if a
 // failed attempt is not safe to retry. Each attempt picks a backend from the latest network map.
-func (p *Proxy) tryBackends(ctx context.Context, key poolKey, attempt func(*backend) (retry bool, err error)) error {
+func (p *Proxy) tryBackends(
+	ctx context.Context, key poolKey, want preference, attempt func(*backend) (retry bool, err error),
+) error {
 	var tried []*backend
 	deadline, resends, lastErr := time.Now().Add(retryWindow), 0, errNoBackend
 	for {
 		var b *backend
 		if pool := p.table.Load().pools[key]; pool != nil {
-			b = pool.pick(tried)
+			b = pool.pick(want, tried)
 		}
 		if b == nil {
 			if len(tried) == 0 || resends > 0 || time.Now().After(deadline) || !backoff.Sleep(ctx, retryInterval) {

@@ -65,27 +65,29 @@ func newTransport(h2c bool, idleTimeout time.Duration) *http.Transport {
 }
 
 // forward sends a request to a backend of its route and copies the response.
-func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool, from origin) {
+func (p *Proxy) forward(x *exchange) {
+	w, r := http.ResponseWriter(x), x.request
 	if r.ProtoMajor == 1 && r.ContentLength != 0 {
 		// Enable full duplex. Otherwise net/http discards the unread request body when the response begins.
 		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
 	}
 	(&httputil.ReverseProxy{
-		Transport: routeTransport{p, route}, Rewrite: from.rewrite,
+		Transport: routeTransport{p, x}, Rewrite: x.rewrite,
 		ModifyResponse: func(response *http.Response) error {
 			w.Header()["Content-Type"] = nil // keeps net/http from guessing a type if the backend sends none
 			return closeIfBodyUnread(response)
 		},
 		BufferPool: &p.buffers, ErrorLog: p.debugLog,
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { p.forwardingFailed(w, r, route, err) },
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { p.forwardingFailed(w, r, x.route, err) },
 	}).ServeHTTP(w, r)
 }
 
 // rewrite prepares a request for the backend. It overwrites the X-Forwarded-* and similar headers, because clients can
 // forge them.
-func (o origin) rewrite(r *httputil.ProxyRequest) {
+func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	h := r.Out.Header
-	o.setHeaders(h)
+	x.setForwardingHeaders(h)
+	x.stripPath(r.Out.URL)
 	if deleteForwardingHeaders(r.Out.Trailer); len(r.Out.Trailer) > 0 && r.Out.Body != nil {
 		r.Out.Body = trailerBody{r.Out.Body, r}
 		r.Out.ContentLength = -1 // in HTTP/1.1, only a chunked body has trailers
@@ -157,7 +159,7 @@ func isResponseTimeout(err error) bool {
 // routeTransport sends a request to one of a route's backends.
 type routeTransport struct {
 	proxy *Proxy
-	route *pool
+	*exchange
 }
 
 // RoundTrip sends a request to a backend, and retries on other backends if that is safe. Any request is retried after a
@@ -167,7 +169,8 @@ func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err
 	safe := r.Body == nil &&
 		(r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
 	transport := t.proxy.transports[transportKey{h2c: t.route.H2C && r.Header.Get("Upgrade") == "", safe: safe}]
-	err = t.proxy.tryBackends(r.Context(), t.route.key(), func(b *backend) (retry bool, err error) {
+	err = t.proxy.tryBackends(r.Context(), t.route.key(), t.preference, func(b *backend) (retry bool, err error) {
+		t.backend = b
 		out, url := *r, *r.URL
 		out.URL, url.Host = &url, b.address
 		var body *requestBody

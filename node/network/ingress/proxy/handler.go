@@ -4,13 +4,12 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"path"
 	"regexp"
-	"strconv"
 	"strings"
+	"time"
 
 	"muster/node/netmap/route"
 )
@@ -33,7 +32,6 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.RawPath != "" {
 		r.URL.RawPath = invalidInPath.ReplaceAllStringFunc(r.URL.RawPath, url.PathEscape)
 	}
-	from := p.originOf(r)
 	switch pool := t.match(host, r.URL.Path); {
 	case r.Method == http.MethodConnect:
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
@@ -44,14 +42,34 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
 		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
-	case pool.RedirectHTTP && from.scheme != "https":
-		if p.cfg.HTTPSPort != 443 && !from.proxied { // a load balancer has its own ports
-			host = net.JoinHostPort(host, strconv.Itoa(int(p.cfg.HTTPSPort)))
-		}
-		http.Redirect(w, r, "https://"+host+r.URL.RequestURI(), http.StatusPermanentRedirect)
+	case t.evadesProtection(host, r.URL.Path, pool):
+		errorPage(w, http.StatusBadRequest, "The path is ambiguous, because it resembles that of a protected route.")
 	default:
-		p.forward(w, r, pool, from)
+		p.serveRoute(&exchange{ResponseWriter: w, request: r, route: pool, from: p.originOf(r), began: time.Now()})
 	}
+}
+
+// serveRoute applies the rules of a request's route. The rate limit comes before the credentials, so that it also limits
+// the guessing of passwords.
+func (p *Proxy) serveRoute(x *exchange) {
+	defer p.record(x)
+	if !p.admit(x) {
+		return
+	}
+	if x.route.RedirectHTTP && x.from.scheme != "https" {
+		p.redirectToHTTPS(x)
+		return
+	}
+	if !p.authenticate(x) {
+		return
+	}
+	if x.route.RedirectTo != "" {
+		redirectToTarget(x)
+		return
+	}
+
+	x.preference = x.route.preferenceOf(x.request)
+	p.forward(x)
 }
 
 // invalidInPath matches the characters that net/url does not accept in an encoded path.

@@ -12,6 +12,7 @@ import (
 
 // origin describes a request as its client has sent it, before any trusted proxy.
 type origin struct {
+	client             netip.Addr
 	hops               []string // the addresses of the client and then of the trusted proxies; never empty
 	scheme, host, port string
 	proxied            bool
@@ -26,12 +27,13 @@ func (c Config) trusts(peer netip.Addr) bool {
 func (p *Proxy) originOf(r *http.Request) origin {
 	peer := parseHop(r.RemoteAddr)
 	conn, proxied := r.Context().Value(proxiedConnKey{}).(*proxiedConn)
-	o := origin{hops: []string{peer.String()}, scheme: "http", host: r.Host, proxied: proxied}
+	o := origin{client: peer, hops: []string{peer.String()}, scheme: "http", host: r.Host, proxied: proxied}
 	if r.TLS != nil || proxied && conn.clientUsedTLS() {
 		o.scheme = "https"
 	}
 	if p.cfg.trusts(peer) {
 		o.hops, o.proxied = p.cfg.verifiedHops(peer, r.Header), true
+		o.client = parseHop(o.hops[0])
 		if scheme := strings.ToLower(lastValue(r.Header, "X-Forwarded-Proto")); scheme == "http" || scheme == "https" {
 			o.scheme = scheme
 		}
@@ -94,14 +96,21 @@ func urlPort(scheme, host string) string {
 	return "80"
 }
 
-// setHeaders replaces the forwarding headers.
-func (o origin) setHeaders(h http.Header) {
+// setForwardingHeaders replaces the forwarding headers.
+func (x *exchange) setForwardingHeaders(h http.Header) {
+	o := &x.from
 	deleteForwardingHeaders(h)
 	h.Set("X-Real-Ip", o.hops[0])
 	h.Set("X-Forwarded-For", strings.Join(o.hops, ", "))
 	h.Set("X-Forwarded-Proto", o.scheme)
 	h.Set("X-Forwarded-Host", o.host)
 	h.Set("X-Forwarded-Port", o.port)
+	if x.route.StripPath {
+		h.Set("X-Forwarded-Prefix", x.route.Path)
+	}
+	if x.user != "" {
+		h.Set("X-Forwarded-User", x.user)
+	}
 }
 
 // CGI servers map "-" and "_" to the same variable, and PHP also maps ".".

@@ -62,6 +62,7 @@ type Proxy struct {
 	table        atomic.Pointer[table]
 	certificates atomic.Pointer[certs.Set]
 	selfSigned   func() (*tls.Certificate, error)
+	limiters     rateLimiters
 
 	server     *http.Server
 	tls        *tls.Config
@@ -82,7 +83,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	p := &Proxy{
 		cfg: cfg, sockets: sockets, log: logger, debugLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		failureLog: rate.Sometimes{Interval: time.Second}, selfSigned: sync.OnceValues(certs.SelfSigned),
-		transports: newTransports(), listeners: map[uint16]net.Listener{},
+		transports: newTransports(), listeners: map[uint16]net.Listener{}, limiters: newRateLimiters(),
 		missingHeaderLog: rate.Sometimes{Interval: time.Hour}, // TCP health checks also send no header
 	}
 	p.table.Store(&table{})

@@ -18,7 +18,7 @@ import (
 type table struct {
 	hosts    map[string][]*pool // routes by host name, sorted with the longest path first
 	pools    map[poolKey]*pool
-	backends map[netip.AddrPort]*backend
+	backends map[backendKey]*backend
 }
 
 // poolKey identifies a route across versions of the map.
@@ -37,26 +37,47 @@ func (k poolKey) String() string {
 // pool is a route with its ready backends.
 type pool struct {
 	netmap.Route
+	service string // the service's ID; empty for a Kubernetes Service
+
+	regular    backendSet
+	canaries   backendSet          // empty unless the route has a CanaryPercent
+	byStickyID map[string]*backend // nil unless the route is Sticky
+	next       atomic.Uint32
+}
+
+type backendSet struct {
 	near, far []*backend // at the proxy's own site, and at other sites
-	next      atomic.Uint32
 }
 
 func (p *pool) key() poolKey { return poolKey{p.Host, p.Path, p.Listen} }
 
+// backendKey identifies a backend across versions of the map.
+type backendKey struct {
+	task    string
+	address netip.AddrPort
+}
+
 type backend struct {
+	task      string // see netmap.Backend.Task
 	address   string
+	stickyID  string
 	downUntil atomic.Pointer[time.Time] // set after a failure; other backends are preferred until then
+}
+
+func (b *backend) failedRecently() bool {
+	until := b.downUntil.Load()
+	return until != nil && !time.Now().After(*until)
 }
 
 // newTable builds the table for m. Backends that are also in the previous table keep their failure state.
 func newTable(m *netmap.Map, previous *table) *table {
-	t := &table{hosts: map[string][]*pool{}, pools: map[poolKey]*pool{}, backends: map[netip.AddrPort]*backend{}}
+	t := &table{hosts: map[string][]*pool{}, pools: map[poolKey]*pool{}, backends: map[backendKey]*backend{}}
 	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
 		for _, r := range m.Services[name].Routes {
 			if m.IsClosedPort(r.Listen) {
 				continue
 			}
-			p := &pool{Route: r}
+			p := &pool{Route: r, service: m.Services[name].ID}
 			if t.pools[p.key()] != nil {
 				continue // the scheduler rejects duplicate routes
 			}
@@ -79,22 +100,38 @@ func (t *table) addBackends(p *pool, m *netmap.Map, s *netmap.Service, previous 
 	if s.Compose != nil { // its check may come from the image, and an unhealthy container is never replaced by default
 		usable = s.UsableState()
 	}
+	if p.Sticky {
+		p.byStickyID = map[string]*backend{}
+	}
 	for _, b := range s.Backends {
 		address := netip.AddrPortFrom(b.Address, b.RoutePort(p.Route))
 		if b.State != usable || !address.IsValid() || address.Port() == 0 {
 			continue
 		}
-		if t.backends[address] == nil {
-			t.backends[address] = previous.backends[address]
+
+		key := backendKey{b.Task, address}
+		if t.backends[key] == nil {
+			t.backends[key] = previous.backends[key]
 		}
-		if t.backends[address] == nil {
-			t.backends[address] = &backend{address: address.String()}
+		if t.backends[key] == nil {
+			t.backends[key] = &backend{task: b.Task, address: address.String(), stickyID: stickyID(b.Task)}
 		}
-		if b.Node == m.Self || m.SameSite(b.Node) {
-			p.near = append(p.near, t.backends[address])
-		} else {
-			p.far = append(p.far, t.backends[address])
-		}
+		p.add(t.backends[key], b.Canary, b.Node == m.Self || m.SameSite(b.Node))
+	}
+}
+
+func (p *pool) add(b *backend, canary, near bool) {
+	set := &p.regular
+	if canary && p.CanaryPercent != nil {
+		set = &p.canaries
+	}
+	if near {
+		set.near = append(set.near, b)
+	} else {
+		set.far = append(set.far, b)
+	}
+	if p.Sticky {
+		p.byStickyID[b.stickyID] = b
 	}
 }
 
@@ -124,26 +161,42 @@ func (t *table) match(host, path string) *pool {
 		if exact, ok := strings.CutPrefix(p.Path, route.ExactPath); ok && exact == path {
 			return p
 		}
-		if rest, ok := strings.CutPrefix(path, p.Path); ok && (rest == "" || rest[0] == '/') {
+		if hasPathPrefix(path, p.Path) {
 			return p
 		}
 	}
 	return nil
 }
 
-// pick returns the next backend that has not been tried yet, or nil. It prefers backends that have not failed recently.
-// As a second criterion, it prefers backends at the proxy's own site.
-func (p *pool) pick(tried []*backend) *backend {
+// hasPathPrefix reports whether a path starts with a prefix in whole segments.
+func hasPathPrefix(path, prefix string) bool {
+	rest, ok := strings.CutPrefix(path, prefix)
+	return ok && (rest == "" || rest[0] == '/')
+}
+
+// pick returns the next backend that has not been tried yet, or nil. It prefers backends that have not failed recently,
+// then those that the request wants, and then those at the proxy's own site.
+func (p *pool) pick(want preference, tried []*backend) *backend {
+	if b := p.byStickyID[want.stickyID]; b != nil && !b.failedRecently() && !slices.Contains(tried, b) {
+		return b
+	}
+
+	first, second := p.regular, p.canaries
+	if want.canary {
+		first, second = second, first
+	}
 	var failed *backend
 	turn := p.next.Add(1)
-	for _, group := range [][]*backend{p.near, p.far} {
+	for _, group := range [][]*backend{first.near, first.far, second.near, second.far} {
 		for i := range group {
 			b := group[(turn+uint32(i))%uint32(len(group))]
-			switch until := b.downUntil.Load(); {
-			case slices.Contains(tried, b):
-			case until == nil || time.Now().After(*until):
+			if slices.Contains(tried, b) {
+				continue
+			}
+			if !b.failedRecently() {
 				return b
-			case failed == nil:
+			}
+			if failed == nil {
 				failed = b
 			}
 		}

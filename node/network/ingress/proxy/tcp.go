@@ -38,8 +38,13 @@ func (p *Proxy) serveTCP(ctx context.Context, l net.Listener, port uint16) {
 
 func (p *Proxy) forwardTCP(ctx context.Context, client tcpConn, key poolKey) {
 	defer client.Close()
+	pool := p.table.Load().pools[key]
+	if pool == nil || !pool.AdmitsAddress(parseHop(client.RemoteAddr().String())) {
+		return
+	}
+
 	var conn net.Conn
-	err := p.tryBackends(ctx, key, func(b *backend) (retry bool, err error) {
+	err := p.tryBackends(ctx, key, preference{}, func(b *backend) (retry bool, err error) {
 		conn, err = dial(ctx, &net.Dialer{Timeout: dialTimeout}, b.address)
 		return true, err
 	})

@@ -1,0 +1,105 @@
+package proxy
+
+import (
+	"math"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
+
+	"muster/node/netmap/route"
+)
+
+// admit applies the route's list of addresses and its rate limit. If it returns false, it has responded.
+func (p *Proxy) admit(x *exchange) bool {
+	if !x.route.AdmitsAddress(x.from.client) {
+		errorPage(x, http.StatusForbidden, "This route does not admit your IP address.")
+		return false
+	}
+	if wait := p.limiters.take(x.route, x.from.client, x.began); wait > 0 {
+		x.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(wait.Seconds()))))
+		errorPage(x, http.StatusTooManyRequests, "You have exceeded this route's rate limit.")
+		return false
+	}
+	return true
+}
+
+// authenticate sets x.user if the route requires a password or a login. If it returns false, it has responded.
+func (p *Proxy) authenticate(x *exchange) bool {
+	if x.route.PasswordSecret == "" && x.route.Login == "" {
+		return true
+	}
+	errorPage(x, http.StatusServiceUnavailable, "The ingress cannot check your credentials.")
+	return false
+}
+
+// evadesProtection reports whether a path has matched a route only because of its spelling, while a backend could take
+// it for that of a more specific, protected route. Some backends ignore case, drop ";" parameters or accept backslashes.
+func (t *table) evadesProtection(host, requested string, matched *pool) bool {
+	for _, p := range t.servingPools(host) {
+		if p == matched {
+			break
+		}
+		if !p.IsProtected() {
+			continue
+		}
+
+		lenient := pathParameters.ReplaceAllString(strings.ReplaceAll(requested, `\`, "/"), "")
+		if hasPathPrefix(strings.ToLower(cleanPath(lenient)), strings.ToLower(p.Path)) {
+			return true
+		}
+	}
+	return false
+}
+
+const (
+	// maxLimitedClients limits the memory of all rate limits to about 30 MB. The client that has been idle longest is
+	// forgotten first.
+	maxLimitedClients = 100_000
+	// ipv6ClientBits is the size of the network that counts as one client, which can choose any address in it.
+	ipv6ClientBits = 64
+)
+
+// rateLimiters holds a token bucket for each recent client of a route with a rate limit.
+type rateLimiters struct {
+	buckets *lru.Cache[bucketKey, *rate.Limiter]
+}
+
+type bucketKey struct {
+	route  poolKey
+	limit  route.RateLimit
+	client netip.Addr
+}
+
+func newRateLimiters() rateLimiters {
+	buckets, _ := lru.New[bucketKey, *rate.Limiter](maxLimitedClients) // fails only if the size is not positive
+	return rateLimiters{buckets}
+}
+
+// take counts a request and returns 0, or else returns how long the client has to wait.
+func (l rateLimiters) take(p *pool, client netip.Addr, now time.Time) time.Duration {
+	if p.RateLimit.PerSecond == 0 {
+		return 0
+	}
+	if client.Is6() {
+		client = netip.PrefixFrom(client, ipv6ClientBits).Masked().Addr()
+	}
+
+	key := bucketKey{p.key(), p.RateLimit, client}
+	bucket, found := l.buckets.Get(key)
+	if !found {
+		bucket = rate.NewLimiter(rate.Limit(p.RateLimit.PerSecond), p.RateLimit.Burst)
+		if concurrent, found, _ := l.buckets.PeekOrAdd(key, bucket); found {
+			bucket = concurrent
+		}
+	}
+	if bucket.AllowN(now, 1) {
+		return 0
+	}
+	missing := 1 - bucket.TokensAt(now)
+	return max(time.Duration(missing/p.RateLimit.PerSecond*float64(time.Second)), time.Nanosecond)
+}
