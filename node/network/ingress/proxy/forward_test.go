@@ -18,6 +18,10 @@ import (
 	"muster/node/netmap"
 )
 
+func newExchange(w http.ResponseWriter, r *http.Request, route *pool) *exchange {
+	return &exchange{ResponseWriter: w, request: r, route: route, from: new(Proxy).originOf(r), began: time.Now()}
+}
+
 func TestClientCannotForgeForwardingHeaders(t *testing.T) {
 	in := httptest.NewRequest(http.MethodGet, "http://a.test:4444/", nil)
 	for _, name := range []string{"X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP", "X.Real.IP", "X-Forwarded-Port"} {
@@ -25,7 +29,7 @@ func TestClientCannotForgeForwardingHeaders(t *testing.T) {
 	}
 	in.Header.Set("X_Other", "kept")
 	out := in.Clone(t.Context())
-	new(Proxy).originOf(in).rewrite(&httputil.ProxyRequest{In: in, Out: out})
+	newExchange(nil, in, &pool{}).rewrite(&httputil.ProxyRequest{In: in, Out: out})
 	h := out.Header
 	if strings.Contains(fmt.Sprint(h), "forged") || h.Get("X_Other") != "kept" {
 		t.Errorf("the backend receives %v", h)
@@ -67,7 +71,7 @@ func TestForwardedPortIsThePortOfTheClientsURL(t *testing.T) {
 	} {
 		in := httptest.NewRequest(http.MethodGet, url, nil)
 		out := in.Clone(t.Context())
-		new(Proxy).originOf(in).rewrite(&httputil.ProxyRequest{In: in, Out: out})
+		newExchange(nil, in, &pool{}).rewrite(&httputil.ProxyRequest{In: in, Out: out})
 		if got := out.Header.Get("X-Forwarded-Port"); got != want {
 			t.Errorf("%s: got port %q, want %s", url, got, want)
 		}
@@ -86,7 +90,8 @@ func TestRequestsSurviveBackendIdleTimeout(t *testing.T) {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		p, route := New(Config{}, nil, slog.New(slog.DiscardHandler)), &pool{near: []*backend{{address: "backend:80"}}}
+		p := New(Config{}, nil, slog.New(slog.DiscardHandler))
+		route := &pool{regular: backendSet{near: []*backend{{address: "backend:80"}}}}
 		p.table.Store(&table{pools: map[poolKey]*pool{{}: route}})
 		for _, transport := range p.transports {
 			defer transport.CloseIdleConnections()
@@ -98,7 +103,8 @@ func TestRequestsSurviveBackendIdleTimeout(t *testing.T) {
 		}
 		for i, method := range []string{"GET", "POST", "POST", "GET"} {
 			response, request := httptest.NewRecorder(), httptest.NewRequest(method, "/", nil)
-			if p.forward(response, request, route, p.originOf(request)); response.Code != http.StatusNoContent {
+			p.forward(newExchange(response, request, route))
+			if response.Code != http.StatusNoContent {
 				t.Errorf("request %d (%s): got status %d", i, method, response.Code)
 			}
 			time.Sleep(time.Second)

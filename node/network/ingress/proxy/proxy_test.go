@@ -76,11 +76,11 @@ func TestTargetPort(t *testing.T) {
 		{Name: "http", Protocol: "tcp", Virtual: 80, Target: 2},
 		{Name: "admin", Protocol: "tcp", Virtual: 81, Target: 3},
 	}}
-	for route, want := range map[netmap.Route]uint16{
+	for route, want := range map[*netmap.Route]uint16{
 		{}: 2, {PortIndex: 1}: 3, {PortName: "admin", Port: 80}: 3, {PortName: "renamed", Port: 80}: 2,
 		{PortName: "renamed"}: 0, {PortName: "dns"}: 0, {Port: 82}: 0,
 	} {
-		if got := b.RoutePort(route); got != want {
+		if got := b.RoutePort(*route); got != want {
 			t.Errorf("%+v: got %d, want %d", route, got, want)
 		}
 	}
@@ -165,11 +165,11 @@ func TestRequestsAreRetriedOnlyWhenSafe(t *testing.T) {
 func TestRequestWaitsForStartingBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, key := New(Config{}, nil, slog.New(slog.DiscardHandler)), poolKey{host: "a.test"}
-		p.table.Store(&table{pools: map[poolKey]*pool{key: {near: []*backend{{}}}}})
+		p.table.Store(&table{pools: map[poolKey]*pool{key: {regular: backendSet{near: []*backend{{}}}}}})
 		refused := dialError{errors.New("refused")}
 		for listensAfter, want := range map[time.Duration]error{retryWindow / 2: nil, retryWindow * 2: refused} {
 			began := time.Now()
-			err := p.tryBackends(t.Context(), key, func(*backend) (bool, error) {
+			err := p.tryBackends(t.Context(), key, preference{}, func(*backend) (bool, error) {
 				if time.Since(began) < listensAfter {
 					return true, refused
 				}
