@@ -92,6 +92,7 @@ var appOptions = []option{
 		"redirectHttp":true,"stripPath":true,"sticky":true,"canaryPercent":10,"login":"/shop","accessLog":false,
 		"rateLimit":{"perSecond":5,"burst":10},"ignoreErrors":true},{"host":"old.test","redirectTo":"https://shop.test"}]`,
 		`"expose":[{"listen":5432,"allowAddresses":["192.0.2.0/24"]}]`,
+		`"expose":[{"host":"private.test","passwordSecret":"key","certificateSecret":"key"}]`,
 		`"allowFrom":["/shop"]`, `"allowAll":true`},
 	{`"killSelection":"OLDEST_FIRST"`},
 	{`"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}`,
