@@ -34,27 +34,26 @@ type transportKey struct {
 	safe bool // the requests can be resent
 }
 
-func newTransports() map[transportKey]*http.Transport {
-	transports := map[transportKey]*http.Transport{}
-	for _, h2c := range []bool{false, true} {
-		transports[transportKey{h2c: h2c, safe: true}] = newTransport(h2c, safeIdleTimeout)
-		transports[transportKey{h2c: h2c}] = newTransport(h2c, unsafeIdleTimeout)
-	}
-	return transports
+// transport is an *http.Transport or an *inlineTransport.
+type transport interface {
+	http.RoundTripper
+	CloseIdleConnections()
 }
 
-func newTransport(h2c bool, idleTimeout time.Duration) *http.Transport {
-	dialer := &net.Dialer{Timeout: dialTimeout, Control: func(_, _ string, c syscall.RawConn) (err error) {
-		return errors.Join(c.Control(func(fd uintptr) {
-			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
-				int(unacknowledgedTimeout.Milliseconds()))
-		}), err)
-	}}
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+func newTransports(dial dialFunc) map[transportKey]transport {
+	return map[transportKey]transport{
+		{safe: true}:            newInlineTransport(dial),
+		{}:                      newTransport(dial, false, unsafeIdleTimeout),
+		{h2c: true, safe: true}: newTransport(dial, true, safeIdleTimeout),
+		{h2c: true}:             newTransport(dial, true, unsafeIdleTimeout),
+	}
+}
+
+func newTransport(dial dialFunc, h2c bool, idleTimeout time.Duration) *http.Transport {
 	t := &http.Transport{
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return dial(ctx, dialer, address)
-		},
-		Protocols: &http.Protocols{}, DisableCompression: true, ExpectContinueTimeout: time.Second,
+		DialContext: dial, Protocols: &http.Protocols{}, DisableCompression: true, ExpectContinueTimeout: time.Second,
 		MaxIdleConnsPerHost: maxIdlePerBackend, IdleConnTimeout: idleTimeout,
 	}
 	if t.Protocols.SetUnencryptedHTTP2(h2c); !h2c {
@@ -62,6 +61,17 @@ func newTransport(h2c bool, idleTimeout time.Duration) *http.Transport {
 		t.ResponseHeaderTimeout = responseHeaderTimeout
 	}
 	return t
+}
+
+// dialBackend opens a connection for HTTP requests.
+func dialBackend(ctx context.Context, _, address string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: dialTimeout, Control: func(_, _ string, c syscall.RawConn) (err error) {
+		return errors.Join(c.Control(func(fd uintptr) {
+			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
+				int(unacknowledgedTimeout.Milliseconds()))
+		}), err)
+	}}
+	return dial(ctx, dialer, address)
 }
 
 // forward sends a request to a backend of its route and copies the response.
@@ -168,7 +178,11 @@ type routeTransport struct {
 func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	safe := r.Body == nil &&
 		(r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
-	transport := t.proxy.transports[transportKey{h2c: t.route.H2C && r.Header.Get("Upgrade") == "", safe: safe}]
+	key := transportKey{h2c: t.route.H2C, safe: safe}
+	if r.Header.Get("Upgrade") != "" {
+		key = transportKey{} // only http.Transport's HTTP/1.1 can switch protocols
+	}
+	transport := t.proxy.transports[key]
 	err = t.proxy.tryBackends(r.Context(), t.route.key(), t.preference, func(b *backend) (retry bool, err error) {
 		t.backend = b
 		out, url := *r, *r.URL

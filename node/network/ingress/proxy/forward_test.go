@@ -93,13 +93,13 @@ func TestRequestsSurviveBackendIdleTimeout(t *testing.T) {
 		p := New(Config{}, nil, slog.New(slog.DiscardHandler))
 		route := &pool{regular: backendSet{near: []*backend{{address: "backend:80"}}}}
 		p.table.Store(&table{pools: map[poolKey]*pool{{}: route}})
+		p.transports = newTransports(func(context.Context, string, string) (net.Conn, error) {
+			client, server := net.Pipe()
+			go serve(server)
+			return client, nil
+		})
 		for _, transport := range p.transports {
 			defer transport.CloseIdleConnections()
-			transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
-				client, server := net.Pipe()
-				go serve(server)
-				return client, nil
-			}
 		}
 		for i, method := range []string{"GET", "POST", "POST", "GET"} {
 			response, request := httptest.NewRecorder(), httptest.NewRequest(method, "/", nil)

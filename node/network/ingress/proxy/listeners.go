@@ -68,9 +68,9 @@ func (p *Proxy) serve(ctx context.Context, l net.Listener, port uint16) {
 	// Serve retries temporary errors, so it returns only when the listener is closed.
 	switch port {
 	case p.cfg.HTTPPort:
-		_ = p.server.Serve(l)
+		_ = p.server.Serve(parkingListener{l, p.parking})
 	case p.cfg.HTTPSPort:
-		_ = p.server.Serve(tls.NewListener(l, p.tls))
+		_ = p.server.Serve(parkingListener{tls.NewListener(l, p.tls), p.parking})
 	default:
 		p.serveTCP(ctx, l, port)
 	}

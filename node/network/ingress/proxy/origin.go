@@ -118,6 +118,9 @@ var headerSeparators = strings.NewReplacer("_", "-", ".", "-")
 
 func deleteForwardingHeaders(h http.Header) {
 	for name := range h {
+		if name == "" || !strings.ContainsRune("XxFf", rune(name[0])) {
+			continue // avoids an allocation for most headers
+		}
 		n := strings.ToLower(headerSeparators.Replace(name))
 		if strings.HasPrefix(n, "x-forwarded-") || n == "x-real-ip" || n == "forwarded" {
 			delete(h, name)

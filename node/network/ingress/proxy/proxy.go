@@ -65,8 +65,9 @@ type Proxy struct {
 	limiters     rateLimiters
 
 	server     *http.Server
+	parking    *parkingLot
 	tls        *tls.Config
-	transports map[transportKey]*http.Transport
+	transports map[transportKey]transport
 	buffers    bufferPool
 
 	open     atomic.Int64 // number of active connections and requests
@@ -83,27 +84,30 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	p := &Proxy{
 		cfg: cfg, sockets: sockets, log: logger, debugLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		failureLog: rate.Sometimes{Interval: time.Second}, selfSigned: sync.OnceValues(certs.SelfSigned),
-		transports: newTransports(), listeners: map[uint16]net.Listener{}, limiters: newRateLimiters(),
+		transports: newTransports(dialBackend), listeners: map[uint16]net.Listener{}, limiters: newRateLimiters(),
 		missingHeaderLog: rate.Sometimes{Interval: time.Hour}, // TCP health checks also send no header
 	}
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
 	p.tls = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.certificate}
 	p.server = &http.Server{
-		Handler: p, Protocols: &http.Protocols{}, ErrorLog: p.debugLog, ConnState: p.countConnection,
+		Handler: p, Protocols: &http.Protocols{}, ErrorLog: p.debugLog, ConnState: p.trackConnection,
 		ReadHeaderTimeout: readHeaderTimeout, IdleTimeout: clientIdleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		ConnContext: withProxiedConn,
 	}
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetHTTP2(true)
 	p.server.Protocols.SetUnencryptedHTTP2(true)
+	p.parking = newParkingLot(p.server, &p.open)
 	return p
 }
 
-func (p *Proxy) countConnection(_ net.Conn, state http.ConnState) {
+func (p *Proxy) trackConnection(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		p.open.Add(1)
+	case http.StateIdle:
+		markIdle(c)
 	case http.StateClosed, http.StateHijacked:
 		p.open.Add(-1)
 	}
@@ -118,6 +122,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 		p.closeListeners()
 		stop()
 		p.server.Close()
+		p.parking.close()
 		p.running.Wait()
 		for _, t := range p.transports {
 			t.CloseIdleConnections()

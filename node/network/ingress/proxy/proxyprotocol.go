@@ -2,9 +2,9 @@ package proxy
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
+	"syscall"
 
 	"github.com/pires/go-proxyproto"
 	"github.com/pires/go-proxyproto/tlvparse"
@@ -46,8 +46,9 @@ func (c *proxiedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *proxiedConn) CloseWrite() error           { return c.tcp.CloseWrite() }
-func (c *proxiedConn) SetLinger(seconds int) error { return c.tcp.SetLinger(seconds) }
+func (c *proxiedConn) SyscallConn() (syscall.RawConn, error) { return c.tcp.SyscallConn() }
+func (c *proxiedConn) CloseWrite() error                     { return c.tcp.CloseWrite() }
+func (c *proxiedConn) SetLinger(seconds int) error           { return c.tcp.SetLinger(seconds) }
 
 // clientUsedTLS reports whether the header states that the load balancer has terminated TLS.
 func (c *proxiedConn) clientUsedTLS() bool {
@@ -60,10 +61,7 @@ type proxiedConnKey struct{}
 
 // withProxiedConn makes a proxiedConn available to the requests on it.
 func withProxiedConn(ctx context.Context, c net.Conn) context.Context {
-	if secure, ok := c.(*tls.Conn); ok {
-		c = secure.NetConn()
-	}
-	if proxied, ok := c.(*proxiedConn); ok {
+	if proxied, ok := unwrapConn(c).(*proxiedConn); ok {
 		return context.WithValue(ctx, proxiedConnKey{}, proxied)
 	}
 	return ctx

@@ -114,6 +114,7 @@ func (r *rig) startProxy() (stop func()) {
 	})
 	r.t.Cleanup(func() {
 		p.server.Close() // skips the wait for idle connections
+		p.parking.close()
 		stop()
 	})
 	return stop
