@@ -12,7 +12,7 @@ import (
 
 // binaryRows selects the rows that measure only the binary given by -muster.
 const binaryRows = `run/accept-to-running run/tasks-1000 run/stand-1000 run/memory-per-task run/idle-* run/cli*
-	run/start-to-first-task run/ingress run/image-* run/volume-move run/transfer-*
+	run/start-to-first-task run/ingress* run/image-* run/volume-move run/transfer-*
 	service/deploy-1000 service/replace service/first-deployment
 	nomad/* swarm/* survive/* network/* fleet/* measure/cpu-accuracy measure/p99-ratio`
 

@@ -19,6 +19,7 @@ import (
 
 const (
 	ingressPort, caddyPort, ingressBackendPort = 18080, 18081, 31080
+	ingressTLSPort                             = 18443
 	ingressRounds                              = 5
 	ingressHost                                = "bench.test"
 )
@@ -32,13 +33,20 @@ http { access_log off; keepalive_requests 100000000;
 E
 exec nginx -e stderr -p . -c nginx.conf`, ingressBackendPort, strings.Repeat("x", 1024))
 
-// caddyfile configures Caddy with a connection pool of the same size as that of muster's ingress proxy.
+// caddyfile configures Caddy like muster's ingress proxy: with metrics, an access log in a file, and a connection pool
+// of the same size.
 const caddyfile = `{
 	admin off
 	auto_https off
+	servers {
+		metrics
+	}
 }
 http://%s:%d {
 	bind 127.0.0.1
+	log {
+		output file %s
+	}
 	reverse_proxy %s:%d {
 		transport http {
 			keepalive_idle_conns_per_host 256
@@ -53,16 +61,9 @@ func ingressThroughput(ctx context.Context, m *machine) (o outcome, err error) {
 	if err := needPrograms("nginx", "wrk", "caddy"); err != nil {
 		return o, err
 	}
-	cfg := testbed.Config{Resources: plenty, Args: []string{
-		"--ingress", "--ingress-listen", "127.0.0.1",
-		"--ingress-http-port", strconv.Itoa(ingressPort), "--ingress-https-port", "18443",
-	}}
 	var ours, caddy []float64
-	err = withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
-		if err := runIngressBackend(ctx, c.Machines[0]); err != nil {
-			return err
-		}
-		stop, err := startCaddy(ctx, c.Machines[0])
+	err = withIngress(ctx, m, func(d *testbed.Machine) error {
+		stop, err := startCaddy(ctx, d)
 		if err != nil {
 			return err
 		}
@@ -86,6 +87,21 @@ func ingressThroughput(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, nil
 }
 
+// withIngress runs an ingress node with one route to nginx. The route has the defaults, so its requests are measured
+// and logged.
+func withIngress(ctx context.Context, m *machine, do func(*testbed.Machine) error) error {
+	cfg := testbed.Config{Resources: plenty, Args: []string{
+		"--ingress", "--ingress-listen", "127.0.0.1",
+		"--ingress-http-port", strconv.Itoa(ingressPort), "--ingress-https-port", strconv.Itoa(ingressTLSPort),
+	}}
+	return withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
+		if err := runIngressBackend(ctx, c.Machines[0]); err != nil {
+			return err
+		}
+		return do(c.Machines[0])
+	})
+}
+
 func runIngressBackend(ctx context.Context, d *testbed.Machine) error {
 	c, err := d.Client(client.Config{})
 	if err != nil {
@@ -101,7 +117,8 @@ func runIngressBackend(ctx context.Context, d *testbed.Machine) error {
 
 func startCaddy(ctx context.Context, d *testbed.Machine) (stop func(), err error) {
 	config := filepath.Join(d.Dir, "Caddyfile")
-	text := fmt.Appendf(nil, caddyfile, ingressHost, caddyPort, d.IP, ingressBackendPort)
+	accessLog := filepath.Join(d.Dir, "caddy-access.log")
+	text := fmt.Appendf(nil, caddyfile, ingressHost, caddyPort, accessLog, d.IP, ingressBackendPort)
 	if err := os.WriteFile(config, text, 0o600); err != nil {
 		return nil, err
 	}
@@ -112,18 +129,24 @@ func startCaddy(ctx context.Context, d *testbed.Machine) (stop func(), err error
 
 var wrkRate = regexp.MustCompile(`Requests/sec:\s+([\d.]+)`)
 
+// awaitProxy waits until the proxy at a URL forwards requests to the backend.
+func awaitProxy(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	request.Host = ingressHost
+	request.Close = true
+	return testbed.Await(ctx, "a response from "+url, func() bool {
+		response, err := (&http.Client{Timeout: 10 * time.Second}).Do(request)
+		return err == nil && response.Body.Close() == nil && response.ContentLength == 1024
+	})
+}
+
 // requestsPerSecond waits until a proxy responds, and then measures its throughput over 64 connections.
 func requestsPerSecond(ctx context.Context, port int) (float64, error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d/", port)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return 0, err
-	}
-	request.Host, request.Close = ingressHost, true
-	if err := testbed.Await(ctx, "a response from "+url, func() bool {
-		response, err := (&http.Client{Timeout: 10 * time.Second}).Do(request)
-		return err == nil && response.Body.Close() == nil && response.ContentLength == 1024
-	}); err != nil {
+	if err := awaitProxy(ctx, url); err != nil {
 		return 0, err
 	}
 	out, err := exec.CommandContext(ctx, "wrk", "-t1", "-c64", "-d4", "-H", "Host: "+ingressHost, url).CombinedOutput()
