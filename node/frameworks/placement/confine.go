@@ -49,6 +49,7 @@ func (p Policy) CheckConfined(group, path string, a *definition.App, previousRol
 	}
 	reviewRoles(r, a, previousRole)
 	reviewAddresses(r, a)
+	reviewLogins(r, a)
 	p.reviewOfferedPorts(r, a)
 	if b := a.Backup; b != nil {
 		r.DenyIf(!strings.HasPrefix(b.To, definition.S3Scheme), "backup.to: a directory on the node")
@@ -173,6 +174,16 @@ func reviewAddresses(r *tenant.Review, a *definition.App) {
 		port, found := l.lowestIn(systemPorts)
 		r.DenyIf(found, "%s: the system port %d (choose a port such as 8080, or serve HTTP through the ingress "+
 			"with expose.host)", l.field, port)
+	}
+}
+
+// reviewLogins denies asking the users of other groups to sign in. A service's scripts can obtain its visitors' sessions,
+// which would be valid if the host later moved to their group.
+func reviewLogins(r *tenant.Review, a *definition.App) {
+	for _, e := range a.Expose {
+		if e.Login != "" && e.Login != r.Group {
+			r.CheckName("expose.login", e.Login)
+		}
 	}
 }
 
