@@ -39,6 +39,7 @@ import (
 	"muster/node/network"
 	"muster/node/network/dns/clusterdns"
 	"muster/node/network/ingress/certapi"
+	"muster/node/network/ingress/loginapi"
 	"muster/node/peers"
 	"muster/node/problems"
 	"muster/node/secrets"
@@ -209,6 +210,7 @@ func (n *Node) assembleApplications() (err error) {
 		Node: n.cfg, Machine: n.machine.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views,
 		Locator: leaderLocator{n.mesh.Directory()}, Users: n.auth.Users, ACLs: n.acls,
 		Agent: n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
+		FetchLoginKey: loginapi.FetchKey(n.forwarder),
 	}); err != nil {
 		return err
 	}

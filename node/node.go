@@ -43,6 +43,7 @@ import (
 	"muster/node/network"
 	"muster/node/network/dns/clusterdns"
 	"muster/node/network/ingress/certapi"
+	"muster/node/network/ingress/loginapi"
 	"muster/node/peers"
 	"muster/node/rewind"
 	"muster/node/secrets"
@@ -196,6 +197,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		variables.New(n.terms, n.auth, n.variableQuota()),
 		n.users,
 		n.sso,
+		loginapi.New(loginapi.Config{Terms: n.terms, Caller: n.users.Caller, Users: n.users.Store().List}),
 		n.audit,
 		n.images,
 		n.rollouts,

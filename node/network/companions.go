@@ -10,6 +10,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/ingress"
 	"muster/node/network/ingress/certs"
+	"muster/node/network/ingress/login"
 	"muster/node/network/ingress/proxy"
 	"muster/node/network/paths"
 	"muster/node/network/publish"
@@ -60,6 +61,10 @@ func (f *Feature) newIngress() (*ingress.Ingress, error) {
 			FileDir: f.cfg.Node.IngressCertDir,
 			ACME:    certs.ACME{Directory: f.cfg.Node.ACMEDirectoryURL(), Email: f.cfg.Node.ACMEEmail, CAFile: f.cfg.Node.ACMECAFile},
 			Map:     f.Local.Map, Sync: f.cfg.SyncCertificates,
+		},
+		Login: login.Config{
+			URL: f.cfg.Node.IngressLoginURL, Map: f.Local.Map, Users: f.cfg.Users.Table, FetchKey: f.cfg.FetchLoginKey,
+			APIAddresses: func() []string { return f.cfg.Peers.Endpoints().API },
 		},
 		Detach: f.cfg.Machine.Detach,
 	}, f.cfg.Log)

@@ -3,6 +3,7 @@ package network
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"io"
 	"log/slog"
@@ -51,7 +52,9 @@ type Config struct {
 	Agent   interface{ State() *state.Agent }
 	// SyncCertificates exchanges an ingress node's certificates with the leader.
 	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
-	Log              *slog.Logger
+	// FetchLoginKey returns the key that verifies the sessions of routes with login.
+	FetchLoginKey func(context.Context) (ed25519.PublicKey, error)
+	Log           *slog.Logger
 }
 
 // Machine holds the host facilities of the cluster network.

@@ -17,6 +17,7 @@ import (
 	"muster/node/network/companion"
 	"muster/node/network/ingress/certs"
 	"muster/node/network/ingress/ingressstatus"
+	"muster/node/network/ingress/login"
 	"muster/node/network/ingress/proxy"
 )
 
@@ -28,10 +29,11 @@ const (
 	Command = "ingress-proxy"
 )
 
-// Config configures an Ingress. New sets the Dir fields of Proxy and Certificates, and Certificates.Listening.
+// Config configures an Ingress. New sets the Dir fields of its parts, and Certificates.Listening.
 type Config struct {
 	Proxy        proxy.Config
 	Certificates certs.Config
+	Login        login.Config
 	Detach       func(pid int) error // see companion.Config
 }
 
@@ -40,6 +42,7 @@ type Ingress struct {
 	cfg     proxy.Config
 	process *companion.Supervisor
 	syncer  *certs.Syncer
+	logins  *login.Syncer
 }
 
 // filesDir returns the directory that holds the certificates and the proxy's status file.
@@ -62,6 +65,8 @@ func New(cfg Config, log *slog.Logger) (*Ingress, error) {
 	cfg.Certificates.Dir = cfg.Proxy.Dir
 	cfg.Certificates.Listening = func() bool { return slices.Contains(i.proxyStatus().Ports, i.cfg.HTTPPort) }
 	i.syncer = certs.NewSyncer(cfg.Certificates, log)
+	cfg.Login.Dir = cfg.Proxy.Dir
+	i.logins = login.NewSyncer(cfg.Login, log)
 	return i, nil
 }
 
@@ -71,6 +76,7 @@ func (i *Ingress) Run(ctx context.Context) {
 	var syncing sync.WaitGroup
 	defer syncing.Wait()
 	syncing.Go(func() { i.syncer.Run(ctx) })
+	syncing.Go(func() { i.logins.Run(ctx) })
 	_ = i.process.Run(ctx) // logs its failures and always returns nil
 }
 
@@ -78,7 +84,7 @@ func (i *Ingress) Run(ctx context.Context) {
 func (i *Ingress) Status() Status {
 	p := i.proxyStatus()
 	hosts, problems := i.syncer.Status()
-	problems = append(p.Problems, problems...)
+	problems = slices.Concat(p.Problems, problems, i.logins.Problems())
 	s := Status{Process: i.process.Status(), Ports: p.Ports, Certificates: hosts, Problems: problems}
 	if s.Process.Error != "" {
 		s.Problems = append(s.Problems, s.Process.Error)
@@ -127,6 +133,9 @@ func Remove(ctx context.Context, networkDir string) error {
 		return err
 	}
 	dir := filesDir(networkDir)
+	if err := login.DeleteSaved(dir); err != nil {
+		return err
+	}
 	if err := errors.Join(certs.DeleteSaved(dir), durable.Remove(filepath.Join(dir, proxy.StatusFile))); err != nil {
 		return err
 	}

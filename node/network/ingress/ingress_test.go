@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"muster/node/network/ingress/certs"
+	"muster/node/network/ingress/login"
 	"muster/node/network/ingress/proxy"
 )
 
 func TestRemoveDeletesOnlyItsOwnFiles(t *testing.T) {
-	own := []string{certs.File, "." + certs.File + "-123", "acme-failures.json", proxy.StatusFile}
+	own := []string{certs.File, "." + certs.File + "-123", "acme-failures.json", login.File, proxy.StatusFile}
 	for _, others := range [][]string{nil, {"shop.crt", "shop.key", "certs/blog.key"}} {
 		networkDir := t.TempDir()
 		dir, all := filesDir(networkDir), slices.Concat(own, others)

@@ -30,7 +30,10 @@ func (p *Proxy) admit(x *exchange) bool {
 
 // authenticate sets x.user if the route requires a password or a login. If it returns false, it has responded.
 func (p *Proxy) authenticate(x *exchange) bool {
-	if x.route.PasswordSecret == "" && x.route.Login == "" {
+	if x.route.Login != "" {
+		return p.requireSession(x)
+	}
+	if x.route.PasswordSecret == "" {
 		return true
 	}
 	errorPage(x, http.StatusServiceUnavailable, "The ingress cannot check your credentials.")

@@ -11,6 +11,7 @@ import (
 
 	"muster/node/netmap"
 	"muster/node/network/ingress/certs"
+	"muster/node/network/ingress/login"
 )
 
 // watchedFiles tracks errors from loading the network map and certificate files.
@@ -67,6 +68,9 @@ func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 	if problems := w.problems(); len(problems) > 0 {
 		return nil, errors.New(problems[0])
 	}
+	if err := p.watchFile(ctx, w, p.cfg.Dir, login.File, p.loadLogins); err != nil {
+		return nil, err
+	}
 	return w, p.watchFile(ctx, w, p.cfg.Dir, certs.File, loadCertificates)
 }
 
@@ -90,7 +94,8 @@ func (p *Proxy) watchFile(ctx context.Context, w *watchedFiles, dir, name string
 			case <-events.Errors: // the event queue overflowed, so a change may have been missed
 				w.loaded(name, load())
 			case e := <-events.Events:
-				if filepath.Base(e.Name) == name && e.Has(netmap.Changes) {
+				revoked := name == login.File && e.Has(fsnotify.Remove) // the daemon deletes it if it is outdated
+				if filepath.Base(e.Name) == name && (e.Has(netmap.Changes) || revoked) {
 					w.loaded(name, load())
 				}
 			}

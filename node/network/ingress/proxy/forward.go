@@ -85,6 +85,7 @@ func (p *Proxy) forward(x *exchange) {
 		Transport: routeTransport{p, x}, Rewrite: x.rewrite,
 		ModifyResponse: func(response *http.Response) error {
 			w.Header()["Content-Type"] = nil // keeps net/http from guessing a type if the backend sends none
+			deleteSetLoginCookies(response.Header)
 			return closeIfBodyUnread(response)
 		},
 		BufferPool: &p.buffers, ErrorLog: p.debugLog,
@@ -97,6 +98,7 @@ func (p *Proxy) forward(x *exchange) {
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	h := r.Out.Header
 	x.setForwardingHeaders(h)
+	deleteLoginCookies(h)
 	x.stripPath(r.Out.URL)
 	if deleteForwardingHeaders(r.Out.Trailer); len(r.Out.Trailer) > 0 && r.Out.Body != nil {
 		r.Out.Body = trailerBody{r.Out.Body, r}

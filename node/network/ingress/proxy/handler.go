@@ -25,7 +25,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // in HTTP/2, this sends GOAWAY
 	}
 	t, host := p.table.Load(), hostName(r.Host)
-	if p.serveChallenge(w, r, t.hostPools(host)) {
+	if p.serveChallenge(w, r, t.hostPools(host)) || p.serveLoginPage(w, r, t) {
 		return
 	}
 	// If RawPath has a character that needs escaping, net/url encodes the decoded path instead, which turns %2F into /.

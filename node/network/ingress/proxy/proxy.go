@@ -16,6 +16,7 @@ import (
 
 	"muster/isolate/lib/backoff"
 	"muster/node/network/ingress/certs"
+	"muster/node/network/ingress/login"
 )
 
 // Config configures a Proxy. The daemon passes it to the process as JSON.
@@ -61,6 +62,7 @@ type Proxy struct {
 
 	table        atomic.Pointer[table]
 	certificates atomic.Pointer[certs.Set]
+	logins       atomic.Pointer[loginState]
 	selfSigned   func() (*tls.Certificate, error)
 	limiters     rateLimiters
 
@@ -89,6 +91,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	}
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
+	p.logins.Store(newLoginState(login.State{}))
 	p.tls = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.certificate}
 	p.server = &http.Server{
 		Handler: p, Protocols: &http.Protocols{}, ErrorLog: p.debugLog, ConnState: p.trackConnection,

@@ -11,6 +11,7 @@ import { Rollouts } from "./fleet/rollouts";
 import { taskName } from "./format";
 import { Frameworks, OneFramework } from "./frameworks";
 import { IdentityContext, SignIn, useIdentity, type Identity } from "./identity";
+import { IngressLogin, ingressLoginPage } from "./ingresslogin";
 import { Navigation } from "./navigation";
 import { Network, NodeNetwork } from "./network";
 import { OneNode } from "./node";
@@ -116,7 +117,9 @@ function view([page = "", ...rest]: string[], health: Health): ComponentChildren
 function App() {
   const [, update] = useReducer((n: number) => n + 1, 0);
   session.changed = () => update(0);
-  return session.wanted ? <SignIn /> : <SignedIn />;
+  const { path, query } = useRoute();
+  if (session.wanted) return <SignIn />;
+  return path[0] === ingressLoginPage ? <IngressLogin query={query} /> : <SignedIn />;
 }
 
 function SignedIn() {
