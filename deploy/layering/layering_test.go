@@ -265,7 +265,8 @@ var mayImport = map[string][]string{
 	"node/frameworks/placement":          {"offers/extension/claimvolume", "offers/extension/fitness", "offers/extension/nodearch", "offers/core/reclaim", "offers/extension/composelabel", "offers/extension/device", "offers/extension/tasklabel", "offers/extension/nodestate", "node/netmap/exposed", "offers/extension/pool", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/extension/generation", "offers/tenant"},
 	"node/frameworks/runner":             {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":      {"offers/lib/timers", "offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":           {"offers/extension/claimvolume", "node/frameworks/agents", "node/frameworks/instance", "node/frameworks/recovery", "node/frameworks/storage", "offers/extension/fitness", "offers/extension/nodearch", "offers/extension/device", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/extension/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/extension/generation", "offers/tenant"},
+	"node/frameworks/services/errorrate": {},
+	"node/frameworks/services":           {"node/frameworks/services/errorrate", "offers/extension/claimvolume", "node/frameworks/agents", "node/frameworks/instance", "node/frameworks/recovery", "node/frameworks/storage", "offers/extension/fitness", "offers/extension/nodearch", "offers/extension/device", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/extension/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/extension/generation", "offers/tenant"},
 	"node/frameworks/agents":             {"node/frameworks/definition", "node/frameworks/placement", "offers/registry"},
 	"node/frameworks/instance":           {"node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/extension/tasklabel", "offers/mesos", "offers/tenant"},
 	"node/frameworks/recovery":           {"node/frameworks/instance", "node/frameworks/placement", "node/volumes/backups", "offers/extension/tasklabel", "offers/mesos"},
@@ -334,6 +335,7 @@ var onlyIn = map[string]string{
 var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver",
 	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/netmap/route", "node/netmap/exposed",
+	"node/frameworks/services/errorrate",
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object", "offers/tenant",
 	"node/frameworks/kubernetes/networkpolicy", "node/fleet/selector", "node/fleet/waves", "node/fleet/profile", "node/frameworks/reach", "node/netmap/mapdelay",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",

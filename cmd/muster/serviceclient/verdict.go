@@ -70,6 +70,9 @@ func DeploymentError(a *marathon.App) error {
 	if v.Task != "" {
 		text += fmt.Sprintf("\nFor the output, see `muster service logs %s`", a.ID)
 	}
+	if v.Kind == services.FailureErrors {
+		return fmt.Errorf("%s\nThe update has stopped: %s", text, v.Remedy)
+	}
 	if a.Exited.Failure() == nil {
 		return fmt.Errorf("%s\nThe cluster keeps trying: %s", text, v.Remedy)
 	}

@@ -224,6 +224,10 @@ func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, 
 	case sv.inRollout():
 		return s.changeRollout(now, id, func(sv *Service) error { return sv.promoteWave(force) })
 	}
+	if sv.isRejected() {
+		return nil, &definition.StateError{Message: fmt.Sprintf("%s: %s; deploy a fix, roll back, or set ignoreErrors",
+			id, sv.trial.Rejection.Cause)}
+	}
 	if ready, _ := sv.readyCanaries(); ready < sv.canariesNeeded() && !force {
 		return nil, &definition.StateError{Message: fmt.Sprintf(
 			"%s: only %d of %d canaries are ready; wait, roll back, or force the promotion",

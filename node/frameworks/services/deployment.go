@@ -114,6 +114,7 @@ func (s *Scheduler) startDeployment(now time.Time, p proposal, reason string) *D
 			sv = s.addService(id)
 		}
 		d.Previous[id], targets[id], sv.deployment = sv.App, sv.rollbackTargetFor(p.services[id]), d
+		sv.recordRollback(p.update, p.services[id])
 		s.redefine(sv, p.services[id], s.images.inheritImages(sv, p.services[id], p.update))
 		if d.Previous[id] == nil {
 			s.storage.AdoptUndeleted(sv.volume)
@@ -249,7 +250,7 @@ func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
 			if !sv.deleted() {
 				return false
 			}
-		case sv.inCanary(), !d.Undo.IsZero() && sv.failedExit() != nil:
+		case sv.inCanary(), sv.isRejected(), !d.Undo.IsZero() && sv.failedExit() != nil:
 			return false
 		case !sv.settled(now) && !s.maySkip(d, sv) && !s.mayLeaveBehind(now, d, sv):
 			return false

@@ -80,6 +80,8 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	}
 	sv.brokenNodes = r.BrokenNodes
 	sv.trial, sv.team = r.Trial, r.Team
+	sv.restoredConfig = r.RestoredConfig
+	sv.rejectedConfig = r.RejectedConfig
 	s.namespace.define(sv, r.App)
 	if r.App != nil {
 		s.noteVersion(r.App.Version)

@@ -32,6 +32,7 @@ func (u updater) convergeReplicated() replicatedResult {
 			u.convergeCanaries(c)
 			u.bypassBackoff(u.now)
 		}
+		u.stopRejected()
 	}
 
 	// While the service is steady, a status update can adjust these results without another census.

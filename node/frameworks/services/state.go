@@ -113,6 +113,11 @@ type Service struct {
 	replicaKey   replicaKey
 	trial        *trial   // nil unless the last deployment had one
 	rollout      *rollout // nil unless the last update had waves
+	traffic      serviceTraffic
+
+	restoredConfig string // the LastConfigChange that the last rollback has restored
+	rejectedConfig string // the last one that has failed too many requests
+
 	serviceModes
 	convergence
 }

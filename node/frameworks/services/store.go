@@ -46,6 +46,9 @@ type serviceRecord struct {
 	Rollout *rollout `json:"rollout,omitempty"`
 	Trial   *trial   `json:"trial,omitempty"`
 
+	RestoredConfig string `json:"restoredConfig,omitempty" since:"8,optional"`
+	RejectedConfig string `json:"rejectedConfig,omitempty" since:"8,optional"`
+
 	WasHealthy bool   `json:"wasHealthy,omitempty"`
 	WasTenant  bool   `json:"wasTenant,omitempty"`
 	Team       string `json:"team,omitempty" since:"8,optional"`
@@ -83,6 +86,8 @@ func (sv *Service) store() {
 	r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind = sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind
 	r.BrokenNodes = sv.brokenNodes
 	r.Trial, r.Team = sv.trial, sv.team
+	r.RestoredConfig = sv.restoredConfig
+	r.RejectedConfig = sv.rejectedConfig
 	r.Same = sv.Active != nil && sv.Active == sv.App
 	if r.Same {
 		r.Active = nil

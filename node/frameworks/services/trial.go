@@ -28,6 +28,11 @@ type trial struct {
 	// FailedAfter is the longest time for which an instance was ready before it failed.
 	FailedAfter time.Duration `json:"failedAfter,omitempty"`
 
+	// ComparesTraffic means that the configuration must not fail more requests than the one that it replaces.
+	ComparesTraffic bool       `json:"comparesTraffic,omitempty" since:"8,optional"`
+	Rejection       *rejection `json:"rejection,omitempty" since:"8,optional"`
+	traffic         trialTraffic
+
 	progressed time.Time // when a task last changed its state or became stable; zero after a failover
 	settles    time.Time // the verdict of a finished trial is pending until then; zero after a failover
 	stopsFirst bool      // the update has stopped an instance to make room; see selfblocked.go
@@ -57,6 +62,11 @@ func (sv *Service) beginTrial(now time.Time, d *Deployment) {
 		isUpdate := slices.ContainsFunc(inScope(scope{}, sv.placed), isOutdated)
 		isRepair := sv.LastFailure != nil && sv.App.Version == config // a crashing version often has no instance
 		sv.trial = &trial{Config: config, Observe: isUpdate || isRepair}
+		isNew := config != sv.restoredConfig && !sv.wasStable(sv.App)
+		sv.trial.ComparesTraffic = isUpdate && isNew && len(sv.App.Expose) > 0
+		if config == sv.rejectedConfig { // a user has returned to it
+			sv.rejectedConfig = ""
+		}
 	}
 	t := sv.trial
 	mayRollBack := !d.Undo.IsZero()
@@ -82,6 +92,9 @@ func (sv *Service) retryTrial(now time.Time) {
 	}
 
 	t.progressed = now
+	if t.Rejection != nil {
+		sv.clearRejection()
+	}
 	for agent, p := range sv.pulls {
 		if p.failures >= maxAttempts {
 			delete(sv.pulls, agent)
@@ -157,9 +170,14 @@ func (u updater) proveInstances() {
 		}
 
 		u.trackReadiness(i)
-		if u.hasStayedReady(i) {
+		switch {
+		case i.Config == u.rejectedConfig: // also during the next update, which must keep the instances that work
+			continue
+		case u.isSuspected(u.now) && i.Config == u.trial.Config:
+			u.recheck = driver.Earliest(u.recheck, u.trial.traffic.suspectedUntil)
+		case u.hasStayedReady(i):
 			u.prove(i)
-		} else {
+		default:
 			u.recheck = driver.Earliest(u.recheck, i.ReadySince.Add(u.requiredReadyTime(i)))
 		}
 	}
@@ -249,10 +267,12 @@ func (u updater) concludeTrial() {
 	}
 }
 
-// finishTrial records that the configuration is stable, unless an instance has failed and will not be restarted.
+// finishTrial records that the configuration is stable, unless it was rejected, or an instance has failed and will not
+// be restarted.
 func (sv *Service) finishTrial(now time.Time) {
-	if t := sv.openTrial(); t != nil && sv.failedExit() == nil {
+	if t := sv.openTrial(); t != nil && t.Rejection == nil && sv.failedExit() == nil {
 		sv.trial = &trial{Config: t.Config, HasDependencies: t.HasDependencies, Finished: now}
+		sv.trial.traffic.suspectedSince = t.traffic.suspectedSince // for observationTime
 		sv.trial.settles = sv.settleDeadline(t.Config)
 		sv.store()
 	}
@@ -293,5 +313,9 @@ func (sv *Service) observationTime() time.Duration {
 	if !sv.App.IsResident() {
 		periods = min(periods, 1)
 	}
-	return time.Duration(periods) * sv.policy.MinReadyTime
+	observed := time.Duration(periods) * sv.policy.MinReadyTime
+	if !t.traffic.suspectedSince.IsZero() {
+		observed += maxSuspicionTime
+	}
+	return observed
 }

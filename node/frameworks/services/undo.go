@@ -207,6 +207,9 @@ func (s *Scheduler) armUndo(d *Deployment, deadline time.Time) {
 // the limit, which may be shorter than min_ready_time.
 func (s *Scheduler) undoDeadline(d *Deployment) time.Time {
 	deadline := d.Undo
+	if s.rejectedIn(d) != nil {
+		return deadline
+	}
 	for _, step := range d.Steps[:d.Current+1] {
 		var longest time.Duration
 		for _, sv := range s.updatedIn(step) {
@@ -226,12 +229,16 @@ func (s *Scheduler) undoOverdue(now time.Time, d *Deployment) {
 		return
 	}
 
-	u := s.revert(d, "not finished in time, rolled back")
+	cause := "not finished in time"
+	if sv := s.rejectedIn(d); sv != nil {
+		cause = sv.id + ": " + sv.trial.Rejection.Cause
+	}
+	u := s.revert(d, cause+", rolled back")
 	p, err := s.propose(now, u)
 	if err != nil {
 		d.Undo, d.UndoError = time.Time{}, err.Error()
 		s.write(deploymentKeys+d.ID, d)
-		s.emitDeployment("deployment_step_failure", d, "not finished in time, and the rollback was rejected: "+d.UndoError)
+		s.emitDeployment("deployment_step_failure", d, cause+", and the rollback was rejected: "+d.UndoError)
 		return
 	}
 	s.startDeployment(now, p, u.reason)

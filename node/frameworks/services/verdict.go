@@ -13,8 +13,8 @@ import (
 	"muster/node/secrets/catalog"
 )
 
-// Verdict is the result of a service's last deployment. The scheduler keeps trying after a failure, so a failed verdict
-// can still become stable.
+// Verdict is the result of a service's last deployment. The scheduler keeps trying after a failure other than
+// FailureErrors, so a failed verdict can still become stable.
 type Verdict struct {
 	State VerdictState `json:"state"`
 
@@ -51,6 +51,7 @@ const (
 	FailureSelfBlocked FailureKind = "self-blocked"
 	FailureBackupStore FailureKind = "backup-store" // a new volume waits until backup.to can be read
 	FailureStalled     FailureKind = "stalled"
+	FailureErrors      FailureKind = "errors" // it answers clearly more requests with 5xx than its predecessor
 )
 
 const (
@@ -110,12 +111,16 @@ func (sv *Service) verdict(now time.Time, obstacle *placement.Obstacle) *Verdict
 		v.Remedy = cmp.Or(v.Remedy, sv.redeployAdvice())
 	}
 	v.Observing = slices.ContainsFunc(instances, func(i *Instance) bool { return i.Unproven && sv.ready(i) })
+	v.Observing = v.Observing && t.Rejection == nil
 	v.RollsBack = sv.deployment != nil && !sv.deployment.Undo.IsZero()
 	return v
 }
 
 // findFailure returns why an open trial has failed, or nil. instances are those on trial.
 func (sv *Service) findFailure(now time.Time, instances []*Instance, obstacle *placement.Obstacle) *Verdict {
+	if r := sv.trial.Rejection; r != nil {
+		return &Verdict{Kind: FailureErrors, Cause: r.Cause, Task: r.Task}
+	}
 	if sv.inRollout() { // RolloutStatus tells when waves stop
 		return nil
 	}

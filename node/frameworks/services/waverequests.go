@@ -42,6 +42,9 @@ func (s *Scheduler) PauseRollout(now time.Time, id string) (*Deployment, error) 
 func (s *Scheduler) ResumeRollout(now time.Time, id string) (*Deployment, error) {
 	return s.changeRollout(now, id, func(sv *Service) error {
 		sv.rollout.Paused = false
+		if sv.isRejected() {
+			sv.retryTrial(now)
+		}
 		if sv.rolloutStopped() {
 			sv.rollout.Failed, sv.rollout.Cause = nil, ""
 		}
@@ -52,7 +55,7 @@ func (s *Scheduler) ResumeRollout(now time.Time, id string) (*Deployment, error)
 // promoteWave starts the next wave. With force, it skips the nodes that are in the middle of their update.
 func (sv *Service) promoteWave(force bool) error {
 	switch st := sv.canaryStatus(); {
-	case sv.rollout.Paused || sv.rolloutStopped():
+	case sv.rollout.Paused || sv.rolloutStopped() || sv.isRejected():
 		return &definition.StateError{Message: fmt.Sprintf("%s: %s; run `muster service resume %[1]s` first", sv.id,
 			st.Message)}
 	case !st.Promotable && !force:
@@ -101,6 +104,8 @@ func (sv *Service) rolloutState() (_ RolloutState, detail string) {
 	switch {
 	case sv.rolloutStopped():
 		return RolloutStopped, fmt.Sprintf("stopped after a failure on %s (%s)", ListNames(r.Failed), r.Cause)
+	case sv.isRejected():
+		return RolloutStopped, "stopped, because " + sv.trial.Rejection.Cause
 	case r.Paused:
 		return RolloutPaused, "paused"
 	case p.closed:

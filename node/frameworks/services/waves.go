@@ -107,7 +107,7 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 			}
 		}
 		due = u.planWave(byAgent, slots)
-		if u.rollout.Paused || u.rolloutStopped() {
+		if u.rollout.Paused || u.rolloutStopped() || u.isRejected() {
 			due = nil
 		}
 	case sameConfig(u.App, u.Active): // otherwise the next update waits for a dependency
