@@ -197,10 +197,12 @@ var mayImport = map[string][]string{
 
 	"node/network/ingress":               {"node/network/companion", "isolate/lib/durable"},
 	"node/network/ingress/ingressstatus": {"node/network/ingress/certs", "node/network/companion/status"},
+	"node/network/ingress/accesslog":     {"node/api/logsource", "node/netmap", "isolate/logs"},
+	"node/network/ingress/accesslogapi":  {"node/network/ingress/accesslog", "node/api/files", "node/api/logsource", "node/netmap", "offers/acl"},
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/lib/durable", "offers/registry"},
 	"node/network/ingress/login":         {"node/netmap", "node/users", "isolate/lib/durable", "offers/acl"},
 	"node/network/ingress/loginapi":      {"node/network/ingress/login", "node/frameworks/services", "node/users", "offers/acl", "offers/registry"},
-	"node/network/ingress/proxy":         {"node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
+	"node/network/ingress/proxy":         {"node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
 
 	"node/volumes":                   {"offers/extension/claimvolume", "node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation", "offers/acl"}, // the last import is only for tests
 	"node/volumes/tree":              {},

@@ -137,6 +137,7 @@ var Kinds = []Kind{
 	{Pattern: "quorum/lock"},
 	{Pattern: "agent/checkpoint/lock"},
 	{Pattern: "daemon.log*"},
+	{Pattern: "cluster-network/ingress/access-logs/"},
 	{Pattern: "agent/checkpoint/journal.*"},
 	{Pattern: "quorum/damaged/"},
 	{Pattern: "quorum.*/"},

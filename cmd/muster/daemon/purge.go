@@ -28,7 +28,8 @@ func purgeCommand() *cobra.Command {
 upgraded; use purge if you will not restart it. The command fails while the daemon is running.
 
 With --grace, as at a shutdown, tasks finish their requests, get their own grace period if it is longer,
-and stop in reverse order of depends_on. The leader replaces the stateless instances immediately.`,
+and stop in reverse order of depends_on. The leader replaces the stateless instances immediately.
+Without --grace, the node's access logs are deleted too.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := delegateToUpgraded(c); err != nil {
 				return err

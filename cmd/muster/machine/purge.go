@@ -72,6 +72,9 @@ func DestroyContainers(ctx context.Context, cfg config.Config, grace time.Durati
 	}
 	// Stop the network's processes last, because tasks need them to finish their requests.
 	errs = append(errs, ingress.Stop(cleanup, cfg.ClusterNetworkDir()), publish.Stop(cleanup, cfg.ClusterNetworkDir()))
+	if grace == 0 { // a shutdown of the machine has a grace period, and keeps the logs
+		errs = append(errs, os.RemoveAll(ingress.AccessLogDir(cfg.ClusterNetworkDir())))
+	}
 	errs = append(errs, paths.StopProcess(cleanup, cfg.ClusterNetworkDir()))
 	errs = append(errs, cluster.Remove(cfg.NetworkDir()), os.RemoveAll(netmap.SubstitutePath(cfg.ClusterNetworkDir())))
 	errs = append(errs, networks.RemoveDockerRules())

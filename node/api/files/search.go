@@ -21,8 +21,9 @@ const (
 	maxSearchTime  = 250 * time.Millisecond
 )
 
-// compilePattern rejects large patterns, because the time to match a byte grows with the size of the program.
-func compilePattern(text string) (*regexp.Regexp, error) {
+// CompilePattern compiles the pattern of a search. It rejects large patterns, because the time to match a byte grows
+// with the size of the program.
+func CompilePattern(text string) (*regexp.Regexp, error) {
 	if len(text) > maxPatternSize {
 		return nil, errors.New("the pattern is too long")
 	}
@@ -44,7 +45,7 @@ func (f *Files) searchOutput(ctx context.Context, name, pattern string, position
 	case <-ctx.Done():
 		return logs.Chunk{}, context.Cause(ctx)
 	}
-	compiled, err := compilePattern(pattern)
+	compiled, err := CompilePattern(pattern)
 	if err != nil {
 		return logs.Chunk{}, api.Errorf(http.StatusBadRequest, "grep is %.40q: %v", pattern, err)
 	}

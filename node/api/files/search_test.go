@@ -46,7 +46,7 @@ func TestSearchSendsOnlyMatchesAndLimitsEachRequest(t *testing.T) {
 
 func TestCostlyPatternsAreRejected(t *testing.T) {
 	for _, pattern := range []string{"(", "[" + strings.Repeat("a", 1000) + "]", "(a?b?){1000}"} {
-		if _, err := compilePattern(pattern); err == nil {
+		if _, err := CompilePattern(pattern); err == nil {
 			t.Errorf("%.20s was accepted", pattern)
 		}
 	}

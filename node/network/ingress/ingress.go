@@ -15,6 +15,7 @@ import (
 
 	"muster/isolate/lib/durable"
 	"muster/node/network/companion"
+	"muster/node/network/ingress/accesslog"
 	"muster/node/network/ingress/certs"
 	"muster/node/network/ingress/ingressstatus"
 	"muster/node/network/ingress/login"
@@ -47,6 +48,9 @@ type Ingress struct {
 
 // filesDir returns the directory that holds the certificates and the proxy's status file.
 func filesDir(networkDir string) string { return filepath.Join(networkDir, "ingress") }
+
+// AccessLogDir returns the directory that holds the access logs.
+func AccessLogDir(networkDir string) string { return accesslog.Dir(filesDir(networkDir)) }
 
 // New returns an Ingress, and creates its directory.
 func New(cfg Config, log *slog.Logger) (*Ingress, error) {
@@ -126,8 +130,8 @@ func ReleasePorts(ctx context.Context, networkDir string, ports []uint16) error 
 	return Stop(ctx, networkDir)
 }
 
-// Remove stops the proxy of a node that is no longer an ingress node, and deletes its copy of the certificates. It keeps
-// all other files, because ingress_cert_dir may be in the same directory.
+// Remove stops the proxy of a node that is no longer an ingress node, and deletes its certificates and access logs.
+// It keeps all other files, because ingress_cert_dir may be in the same directory.
 func Remove(ctx context.Context, networkDir string) error {
 	if err := Stop(ctx, networkDir); err != nil {
 		return err
@@ -137,6 +141,9 @@ func Remove(ctx context.Context, networkDir string) error {
 		return err
 	}
 	if err := errors.Join(certs.DeleteSaved(dir), durable.Remove(filepath.Join(dir, proxy.StatusFile))); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(AccessLogDir(networkDir)); err != nil {
 		return err
 	}
 	_ = syscall.Rmdir(dir) // fails if it has other files, or is a link or a mount point

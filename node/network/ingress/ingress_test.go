@@ -15,6 +15,7 @@ import (
 
 func TestRemoveDeletesOnlyItsOwnFiles(t *testing.T) {
 	own := []string{certs.File, "." + certs.File + "-123", "acme-failures.json", login.File, proxy.StatusFile}
+	own = append(own, "access-logs/web/access.log")
 	for _, others := range [][]string{nil, {"shop.crt", "shop.key", "certs/blog.key"}} {
 		networkDir := t.TempDir()
 		dir, all := filesDir(networkDir), slices.Concat(own, others)

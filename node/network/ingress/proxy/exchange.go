@@ -63,4 +63,5 @@ func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
 // record is called when an exchange has ended, even if its response was aborted.
 func (p *Proxy) record(x *exchange) {
+	p.logAccess(x)
 }

@@ -50,6 +50,7 @@ func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 	loadMap := func() error {
 		m, err := netmap.Load(p.cfg.MapDir)
 		if err == nil {
+			p.accessLog.Update(m) // first, so that the first request of a new route is logged
 			p.table.Store(newTable(m, p.table.Load()))
 		}
 		return err

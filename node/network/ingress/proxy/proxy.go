@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/isolate/lib/backoff"
+	"muster/node/network/ingress/accesslog"
 	"muster/node/network/ingress/certs"
 	"muster/node/network/ingress/login"
 )
@@ -60,6 +62,8 @@ type Proxy struct {
 
 	failureLog, missingHeaderLog rate.Sometimes
 
+	accessLog *accesslog.Writer
+
 	table        atomic.Pointer[table]
 	certificates atomic.Pointer[certs.Set]
 	logins       atomic.Pointer[loginState]
@@ -89,6 +93,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 		transports: newTransports(dialBackend), listeners: map[uint16]net.Listener{}, limiters: newRateLimiters(),
 		missingHeaderLog: rate.Sometimes{Interval: time.Hour}, // TCP health checks also send no header
 	}
+	p.accessLog = accesslog.NewWriter(accesslog.Dir(cfg.Dir), logger)
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
 	p.logins.Store(newLoginState(login.State{}))
@@ -118,6 +123,9 @@ func (p *Proxy) trackConnection(c net.Conn, state http.ConnState) {
 
 // Run serves until ctx is done, and then drains its connections.
 func (p *Proxy) Run(ctx context.Context) error {
+	stopAccessLog := p.startAccessLog()
+	defer stopAccessLog()
+
 	// Use a separate context, because open connections and file watches must keep working while the proxy drains.
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	p.server.BaseContext = func(net.Listener) context.Context { return serving }
@@ -135,7 +143,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	update := func() { p.report(append(p.updateListeners(serving), files.problems()...)) }
+	update := func() { p.report(slices.Concat(p.updateListeners(serving), files.problems(), p.accessLog.Problems())) }
 	update()
 	if err := p.sockets.Ready(); err != nil {
 		return err
@@ -150,6 +158,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 			p.drain()
 			return nil
 		case <-files.changed:
+		case <-p.accessLog.Degraded():
 		case <-retry:
 		}
 		update()
