@@ -187,15 +187,16 @@ func (f *Feature) Lead(t *feature.Term) {
 // Invalidate makes the leader recheck the inputs of the map. Call it periodically, because some send no notification.
 func (f *Feature) Invalidate() { f.leader.Invalidate() }
 
-// Routes declares the endpoints that diagnose the network.
+// Routes declares the endpoints that diagnose the network, and those of the access log.
 func (f *Feature) Routes() []feature.Route {
 	services := feature.NodeReportRoute(diagnose.ServicesPath, f.networkServicesView)
-	return []feature.Route{
+	routes := []feature.Route{
 		feature.NodeReportRoute(diagnose.StatusPath, f.networkStatusView),
 		peers.OpenToGroups(services, f.cfg.ACLs, restrictServices),
 		feature.NodeReportRoute("/muster/v1/network/links", f.siteLinks),
 		{Pattern: "POST " + diagnose.ProbePath, Handle: f.probe, At: feature.OnNamedNode, Forwarders: feature.AnyMember},
 	}
+	return append(routes, f.accessLogRoutes()...)
 }
 
 // ServeMap sends the network map to another member.
