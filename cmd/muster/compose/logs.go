@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"errors"
 	"io"
 	"maps"
 	"os"
@@ -25,6 +26,9 @@ func logsCommand(files *projectFiles) *cobra.Command {
 		d, err := selectDeployed(c, nodes, files, args)
 		if err != nil {
 			return err
+		}
+		if o.Access {
+			return d.printAccessLogs(logs.NewPrinter(c, nodes, o), len(args) > 0)
 		}
 		on, err := resolve.Select(c, nodes)
 		if err != nil {
@@ -67,14 +71,31 @@ func logsCommand(files *projectFiles) *cobra.Command {
 	c.Long = `Prints the standard output and standard error of services, including containers that have crashed, and of the
 latest run of jobs. --since, --until and --grep also cover recreated containers and earlier runs.
 Times, and the order between the two streams, are accurate to about a second for recent output.
+With --access, it prints the requests for the services from all ingress nodes instead, merged by time.
 As in Docker Compose, -f after "logs" means --follow.`
 	c.Example = `  muster compose logs --follow web
   muster compose logs --since 10m --grep error`
 	o.AddFlags(c)
 	resolve.AddSelectors(c)
 	c.Flags().IntVar(&number, "index", 0, "number of the replica, from 1 (default: all)")
+	o.AddAccessFlag(c)
+	c.MarkFlagsMutuallyExclusive("access", "index")
 	acceptShortFollow(c)
 	return c
+}
+
+// printAccessLogs omits the services that log no requests, unless the user has named them.
+func (d *deployed) printAccessLogs(p *logs.Printer, named bool) error {
+	var ids []string
+	for _, a := range d.services {
+		if named || logs.HasAccessLog(a.Expose) {
+			ids = append(ids, a.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return errors.New("no selected service has an HTTP route with an access log")
+	}
+	return p.PrintAccess(ids...)
 }
 
 // mayRun reports whether any container runs or is going to.

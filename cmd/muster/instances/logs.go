@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/api/logsource"
 	"muster/node/client"
 )
@@ -19,6 +20,9 @@ import (
 func logsCommand() *cobra.Command {
 	o := logs.Options{Layout: logs.Interleaved}
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		if o.Access {
+			return printAccessLog(c, nodes, o, args[0])
+		}
 		l := serviceLogs{Printer: logs.NewPrinter(c, nodes, o), cmd: c, nodes: nodes}
 		if err := l.begin(args[0]); err != nil {
 			return err
@@ -32,12 +36,29 @@ func logsCommand() *cobra.Command {
 	c.Long = `Prints the standard output and standard error of every task in a period, including tasks that have crashed or
 were replaced. The period begins with the service's current version, unless you pass --since, --until or --grep.
 
-It warns about output that is unavailable, and exits with 1 if an instance or a selected node is offline.`
+It warns about output that is unavailable, and exits with 1 if an instance or a selected node is offline.
+
+With --access, it prints the requests for the service from all ingress nodes, merged by time. --tail then counts the
+lines of all nodes together, and the selectors choose among the ingress nodes.`
 	c.Example = `  muster service logs shop/api --since 24h --grep 'order 4711'
-  muster service logs retail/till --in-pool shops --grep 'printer|scanner'`
+  muster service logs retail/till --in-pool shops --grep 'printer|scanner'
+  muster service logs shop/web --access --since 1h --grep status=5`
 	o.AddFlags(c)
+	o.AddAccessFlag(c)
 	resolve.AddSelectors(c)
 	return c
+}
+
+func printAccessLog(c *cobra.Command, nodes *client.Client, o logs.Options, id string) error {
+	app, err := serviceclient.GetApp(c, nodes, id)
+	if err != nil {
+		return err
+	}
+	p := logs.NewPrinter(c, nodes, o)
+	if !logs.HasAccessLog(app.Expose) {
+		p.Notef("%s has no HTTP route with an access log, so its new requests are not logged", app.ID)
+	}
+	return p.PrintAccess(app.ID)
 }
 
 // serviceLogs prints the output of a service's tasks.

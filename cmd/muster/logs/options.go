@@ -24,6 +24,7 @@ const (
 type Options struct {
 	Layout                               Layout
 	Follow, Stderr, Timestamps, NoPrefix bool
+	Access                               bool // the command calls Printer.PrintAccess
 	Tail                                 *int // number of existing lines to print [all]
 	Since, Until                         cli.TimeValue
 	Grep                                 *regexp.Regexp
