@@ -211,6 +211,7 @@ func (n *Node) assembleApplications() (err error) {
 		Locator: leaderLocator{n.mesh.Directory()}, Users: n.auth.Users, ACLs: n.acls,
 		Agent: n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
 		FetchLoginKey: loginapi.FetchKey(n.forwarder),
+		TrafficLeader: n.trafficLeader(),
 	}); err != nil {
 		return err
 	}
@@ -268,7 +269,7 @@ func (n *Node) assembleApplications() (err error) {
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
-		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue, OnServiceChange: n.failures.TrackDeletions,
+		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue, OnServiceChange: n.trackDeletions,
 		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
 		UsageHistory: n.usage.History, Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
 	}); err != nil {
@@ -328,6 +329,7 @@ func (n *Node) assembleReports() error {
 			}
 		},
 	})
+	n.serviceMetrics = n.newServiceMetrics()
 	n.timePulls()
 	return errors.Join(n.metrics.Register(n.problems), n.metrics.Register(n.usageRecorder))
 }

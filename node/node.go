@@ -36,6 +36,7 @@ import (
 	"muster/node/monitoring"
 	"muster/node/monitoring/failures"
 	"muster/node/monitoring/problemapi"
+	"muster/node/monitoring/servicemetrics"
 	"muster/node/monitoring/silence"
 	"muster/node/monitoring/usage"
 	"muster/node/monitoring/usage/recorder"
@@ -98,6 +99,7 @@ type Node struct {
 	agent             *agent.Agent
 	usageRecorder     *recorder.Recorder
 	usage             *usage.Feature
+	serviceMetrics    *servicemetrics.Feature
 	oversubscriber    *oversubscribe.Oversubscriber
 	settings          *nodesettings.Feature
 	ownSettings       *nodesettings.Receiver
@@ -184,7 +186,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.names,
 		n.reports,
 		n.inventory, history, n.newRemoval(history),
-		n.usage,
+		n.usage, n.serviceMetrics,
 		n.problems,
 		n.webhooks, n.silences,
 		n.outages,

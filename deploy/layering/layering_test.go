@@ -96,6 +96,7 @@ var mayImport = map[string][]string{
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
 
+	"node/monitoring/servicemetrics": {"node/frameworks/definition", "node/frameworks/services", "node/netmap", "node/network/ingress/traffic", "offers/acl", "offers/extension/composelabel"},
 	"node/monitoring/usage":          {"node/api/browse", "node/frameworks/definition", "node/frameworks/savings", "node/problems", "offers", "telemetry/workload"},
 	"node/monitoring/usage/recorder": {"offers/lib/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings":        {"offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
@@ -196,13 +197,14 @@ var mayImport = map[string][]string{
 	"node/network/companion":      {"isolate/lib/durable"},
 
 	"node/network/ingress":               {"node/network/companion", "isolate/lib/durable"},
+	"node/network/ingress/traffic":       {},
 	"node/network/ingress/ingressstatus": {"node/network/ingress/certs", "node/network/companion/status"},
 	"node/network/ingress/accesslog":     {"node/api/logsource", "node/netmap", "isolate/logs"},
 	"node/network/ingress/accesslogapi":  {"node/network/ingress/accesslog", "node/api/files", "node/api/logsource", "node/netmap", "offers/acl"},
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/lib/durable", "offers/registry"},
 	"node/network/ingress/login":         {"node/netmap", "node/users", "isolate/lib/durable", "offers/acl"},
 	"node/network/ingress/loginapi":      {"node/network/ingress/login", "node/frameworks/services", "node/users", "offers/acl", "offers/registry"},
-	"node/network/ingress/proxy":         {"node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
+	"node/network/ingress/proxy":         {"node/network/ingress/traffic", "node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
 
 	"node/volumes":                   {"offers/extension/claimvolume", "node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation", "offers/acl"}, // the last import is only for tests
 	"node/volumes/tree":              {},

@@ -66,6 +66,7 @@ func (f *Feature) newIngress() (*ingress.Ingress, error) {
 			URL: f.cfg.Node.IngressLoginURL, Map: f.Local.Map, Users: f.cfg.Users.Table, FetchKey: f.cfg.FetchLoginKey,
 			APIAddresses: func() []string { return f.cfg.Peers.Endpoints().API },
 		},
+		Leader: f.cfg.TrafficLeader,
 		Detach: f.cfg.Machine.Detach,
 	}, f.cfg.Log)
 }

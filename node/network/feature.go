@@ -24,6 +24,7 @@ import (
 	"muster/node/network/dns/nameserver"
 	"muster/node/network/ingress"
 	"muster/node/network/ingress/certs"
+	"muster/node/network/ingress/traffic"
 	"muster/node/network/ipam"
 	"muster/node/network/paths"
 	"muster/node/network/publish"
@@ -50,6 +51,8 @@ type Config struct {
 	ACLs    *acl.Rules
 	Locator link.LeaderLocator
 	Agent   interface{ State() *state.Agent }
+	// TrafficLeader receives an ingress node's request metrics.
+	TrafficLeader traffic.Leader
 	// SyncCertificates exchanges an ingress node's certificates with the leader.
 	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
 	// FetchLoginKey returns the key that verifies the sessions of routes with login.

@@ -45,6 +45,23 @@ func (m *Monitor) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
+// ServiceMetrics returns the instance counts of the visible services. It works only on the leader.
+func (m *Monitor) ServiceMetrics(ctx context.Context, visible func(service string) bool) ([]prometheus.Metric, error) {
+	latest, err := m.read(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	var metrics []prometheus.Metric
+	for _, s := range latest.Services {
+		if visible(s.ID) {
+			metrics = append(metrics,
+				prometheus.MustNewConstMetric(serviceReady, prometheus.GaugeValue, float64(s.Ready), s.ID),
+				prometheus.MustNewConstMetric(serviceWanted, prometheus.GaugeValue, float64(s.Wanted), s.ID))
+		}
+	}
+	return metrics, nil
+}
+
 func (r *result) collect(out chan<- prometheus.Metric) {
 	type series struct {
 		desc   *prometheus.Desc

@@ -20,6 +20,7 @@ import (
 	"muster/node/network/ingress/ingressstatus"
 	"muster/node/network/ingress/login"
 	"muster/node/network/ingress/proxy"
+	"muster/node/network/ingress/traffic"
 )
 
 const (
@@ -35,6 +36,7 @@ type Config struct {
 	Proxy        proxy.Config
 	Certificates certs.Config
 	Login        login.Config
+	Leader       traffic.Leader      // receives the request metrics
 	Detach       func(pid int) error // see companion.Config
 }
 
@@ -44,6 +46,7 @@ type Ingress struct {
 	process *companion.Supervisor
 	syncer  *certs.Syncer
 	logins  *login.Syncer
+	metrics *traffic.Reporter
 }
 
 // filesDir returns the directory that holds the certificates and the proxy's status file.
@@ -71,6 +74,7 @@ func New(cfg Config, log *slog.Logger) (*Ingress, error) {
 	i.syncer = certs.NewSyncer(cfg.Certificates, log)
 	cfg.Login.Dir = cfg.Proxy.Dir
 	i.logins = login.NewSyncer(cfg.Login, log)
+	i.metrics = traffic.NewReporter(cfg.Leader, log)
 	return i, nil
 }
 
@@ -81,6 +85,8 @@ func (i *Ingress) Run(ctx context.Context) {
 	defer syncing.Wait()
 	syncing.Go(func() { i.syncer.Run(ctx) })
 	syncing.Go(func() { i.logins.Run(ctx) })
+	syncing.Go(func() { i.metrics.Run(ctx) })
+	syncing.Go(func() { proxy.ReadMetrics(ctx, i.cfg.Dir, i.metrics.Add) })
 	_ = i.process.Run(ctx) // logs its failures and always returns nil
 }
 
@@ -144,6 +150,9 @@ func Remove(ctx context.Context, networkDir string) error {
 		return err
 	}
 	if err := os.RemoveAll(AccessLogDir(networkDir)); err != nil {
+		return err
+	}
+	if err := durable.Remove(filepath.Join(dir, proxy.MetricsSocket)); err != nil {
 		return err
 	}
 	_ = syscall.Rmdir(dir) // fails if it has other files, or is a link or a mount point

@@ -47,8 +47,16 @@ func (r *Recorder) Collect(out chan<- prometheus.Metric) {
 	recent := r.Report(time.Now().Add(-time.Hour).Unix()).Days
 	delete(recent, savings.OtherFrameworks)
 	for id, days := range recent {
-		for _, m := range metrics {
-			out <- prometheus.MustNewConstMetric(m.desc, m.kind, m.value(days[len(days)-1]), id)
+		for _, m := range DayMetrics(id, days[len(days)-1]) {
+			out <- m
 		}
 	}
+}
+
+// DayMetrics returns the metrics of one day of a workload.
+func DayMetrics(id string, day workload.Day) (out []prometheus.Metric) {
+	for _, m := range metrics {
+		out = append(out, prometheus.MustNewConstMetric(m.desc, m.kind, m.value(day), id))
+	}
+	return out
 }

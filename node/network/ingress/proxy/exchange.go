@@ -23,6 +23,7 @@ type exchange struct {
 	status   int       // 0 until the response header is written
 	answered time.Time // when the response header was written
 	bytes    int64     // of the response body
+	canceled bool      // the client had left when the response header was written
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -37,6 +38,7 @@ func (x *exchange) WriteHeader(status int) {
 func (x *exchange) setStatus(status int) {
 	x.status = status
 	x.answered = time.Now()
+	x.canceled = x.request.Context().Err() != nil
 }
 
 // Write implements http.ResponseWriter.
@@ -64,4 +66,5 @@ func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 // record is called when an exchange has ended, even if its response was aborted.
 func (p *Proxy) record(x *exchange) {
 	p.logAccess(x)
+	p.counter.count(x)
 }

@@ -75,6 +75,7 @@ type Proxy struct {
 	tls        *tls.Config
 	transports map[transportKey]transport
 	buffers    bufferPool
+	counter    *requestCounter
 
 	open     atomic.Int64 // number of active connections and requests
 	draining atomic.Bool
@@ -94,6 +95,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 		missingHeaderLog: rate.Sometimes{Interval: time.Hour}, // TCP health checks also send no header
 	}
 	p.accessLog = accesslog.NewWriter(accesslog.Dir(cfg.Dir), logger)
+	p.counter = newRequestCounter()
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
 	p.logins.Store(newLoginState(login.State{}))
@@ -148,6 +150,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	if err := p.sockets.Ready(); err != nil {
 		return err
 	}
+	p.startMetricsFeed(ctx, serving)
 	for {
 		var retry <-chan time.Time
 		if len(p.status.Problems) > 0 {
