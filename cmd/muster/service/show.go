@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/network/ingress/traffic"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -92,7 +93,8 @@ func showCommand() *cobra.Command {
 			Usage       *marathon.Usage         `json:"usage,omitempty"`
 			Moves       []marathon.Move         `json:"moves,omitempty"`
 			Backups     []marathon.BackupStatus `json:"backupStatus,omitempty"`
-		}{a, at.Name, volumes, known.History, getUsage(c, nodes, a), moves, backups}
+			Requests    *traffic.Summary        `json:"requests,omitempty"`
+		}{a, at.Name, volumes, known.History, getUsage(c, nodes, a), moves, backups, getRequests(c, nodes, a)}
 		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", a.Assessment.Details()}, {"condition", string(a.Assessment.Condition)},
@@ -103,6 +105,7 @@ func showCommand() *cobra.Command {
 			out.Line("")
 			printTasks(out, *a.Tasks, known)
 			printMissing(out, a.Assessment.Nodes)
+			printRequests(out, shown.Requests)
 			if len(volumes) > 0 {
 				out.Line("")
 				printVolumes(out, volumes)

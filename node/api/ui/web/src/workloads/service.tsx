@@ -12,6 +12,7 @@ import { Contention, UsageHistory } from "./history";
 import { Instances, MissingInstances } from "./instances";
 import { appURL, service } from "./kinds";
 import { Logs, useTasks } from "./logs";
+import { Requests } from "./requests";
 import { LastFailure, Status } from "./status";
 import { Moves } from "./transfers";
 import type { App, ServiceView } from "./types";
@@ -136,6 +137,7 @@ function Summary({ view }: { view: ServiceView }) {
         <Addresses view={view} />
       </div>
       <Contention id={a.id} />
+      {a.expose && <Requests id={a.id} />}
       <Section title="Instances">
         <Instances id={a.id} tasks={tasks} />
         {view.missing && <MissingInstances rows={view.missing} />}
