@@ -68,11 +68,12 @@ deps:
 deps-%:
 	@deploy/deps.sh $*
 
-# Builds the third-party clients for the tests, and fetches promtool for testing the alert rules.
+# Builds the third-party clients for the tests, and fetches Prometheus with promtool.
 BUILD_CLIENTS := CGO_ENABLED=1 go -C deploy/e2e/clients build -trimpath -tags $(SHIM_TAGS) -o ../../../bin/clients/
 clients:
 	$(BUILD_CLIENTS) tool
 	deploy/observability/promtool.sh
+	deploy/observability/promtool.sh prometheus
 
 # Builds the only client that the demo uses.
 msh:
