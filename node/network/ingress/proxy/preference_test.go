@@ -17,7 +17,9 @@ func taskBackend(t *testing.T, task string) netmap.Backend {
 
 func TestStickySessionMovesOnlyWhenItsInstanceIsGone(t *testing.T) {
 	sticky := netmap.Route{Host: "a.test", Options: route.Options{Sticky: true}}
-	a, b, c := taskBackend(t, "a"), taskBackend(t, "b"), taskBackend(t, "c")
+	a := taskBackend(t, "a")
+	b := taskBackend(t, "b")
+	c := taskBackend(t, "c")
 	r := newRig(t, service(sticky, a))
 	jar, err := cookiejar.New(nil)
 	if err != nil {
