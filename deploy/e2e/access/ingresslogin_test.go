@@ -41,11 +41,15 @@ func TestSignInToProtectedRoute_Long(t *testing.T) {
 	c := e2e.StartClusterWith(t, testbed.Config{Args: args})
 	node := c.Nodes[0]
 	c.TLSClient(node)
-	addUser := func(name, group string) string {
-		out := node.AsAdmin("user", "add", name, "--role", "viewer", "--group", group)
-		return regexp.MustCompile(`muster_\w+`).FindString(out)
-	}
-	ann, bob := addUser("ann", "/shop"), addUser("bob", "/bank")
+	admin := func(line string) string { return node.AsAdmin(strings.Fields(line)...) }
+	bob := regexp.MustCompile(`muster_\w+`).FindString(admin("user add bob --role viewer --group /bank"))
+	idp := startProvider(t)
+	secret := filepath.Join(t.TempDir(), "secret")
+	e2e.NoError(t, os.WriteFile(secret, []byte(idp.ClientSecret), 0o600))
+	admin("user sso set corp --scopes groups --issuer " + idp.Issuer() + " --client-id=" + idp.ClientID +
+		" --client-secret-file " + secret)
+	admin("user sso rule set corp shop --claim groups=design --role viewer --group /shop")
+
 	file := filepath.Join(t.TempDir(), "dashboard.yaml")
 	e2e.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{id: /shop/dashboard, cpus: 0.1, mem: 64,
   args: [python3, -c, %q], portDefinitions: [{name: http}],
@@ -53,8 +57,8 @@ func TestSignInToProtectedRoute_Long(t *testing.T) {
   expose: [{host: dashboard.localhost, login: /shop}, {host: dashboard.localhost, path: /open},
     {host: reports.localhost, login: /shop}]}`, dashboardServer), 0o644))
 	node.AsAdmin("service", "run", file)
-	awaitIngress(t, dashboardURL+"/open", "X-Forwarded-User", "ann", "/open for None")
-	awaitIngress(t, dashboardURL, "X-Forwarded-User", "ann", "401 Unauthorized")
+	awaitIngress(t, dashboardURL+"/open", "X-Forwarded-User", ssoUser, "/open for None")
+	awaitIngress(t, dashboardURL, "X-Forwarded-User", ssoUser, "401 Unauthorized")
 
 	b := e2e.OpenBrowser(t, 1280, 800)
 	e2e.NoError(t, b.DevTools("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true}, nil))
@@ -62,14 +66,14 @@ func TestSignInToProtectedRoute_Long(t *testing.T) {
 	signInWithToken(t, b, "https://"+node.API(), bob)
 	awaitPage(t, b, "admits only users of the group /shop")
 	e2e.NoError(t, b.Click("Sign in as another user"))
-	signInWithToken(t, b, "https://"+node.API(), ann)
-	awaitPage(t, b, "/sales?year=2026 for ann with cookies None")
+	clickToNavigate(t, b, "Continue with corp")
+	awaitPage(t, b, "/sales?year=2026 for "+ssoUser+" with cookies None")
 
 	session := cookiesOf(t, b, dashboardURL)
-	awaitIngress(t, dashboardURL, "Cookie", session, "/ for ann")
+	awaitIngress(t, dashboardURL, "Cookie", session, "/ for "+ssoUser)
 	awaitIngress(t, reportsURL, "Cookie", session, "401 Unauthorized")
 	e2e.NoError(t, b.Open(reportsURL+"/monthly")) // the browser is still signed in to the cluster
-	awaitPage(t, b, "/monthly for ann")
+	awaitPage(t, b, "/monthly for "+ssoUser)
 	e2e.NoError(t, b.Open(reportsURL+"/.muster/logout"))
 	awaitPage(t, b, "You have signed out")
 	if remaining := cookiesOf(t, b, reportsURL); remaining != "" {
@@ -78,12 +82,12 @@ func TestSignInToProtectedRoute_Long(t *testing.T) {
 
 	node.Kill()
 	e2e.NoError(t, b.Open(dashboardURL+"/offline"))
-	awaitPage(t, b, "/offline for ann")
+	awaitPage(t, b, "/offline for "+ssoUser)
 	node.MustStart()
 	node.AwaitHealthy()
 
-	e2e.Await(t, "the removal of ann", func() bool {
-		out, err := node.TryAs(node.Token, "user", "rm", "ann")
+	e2e.Await(t, "the removal of the user", func() bool {
+		out, err := node.TryAs(node.Token, "user", "rm", ssoUser)
 		return err == nil || strings.Contains(out, "does not exist")
 	})
 	awaitIngress(t, dashboardURL, "Cookie", session, "401 Unauthorized")
@@ -130,8 +134,13 @@ func signInWithToken(t *testing.T, b *browser.Browser, cluster, token string) {
 		t.Fatalf("the token is requested at %s, %v, want %s", origin, err, cluster)
 	}
 	e2e.NoError(t, b.Fill("input[name=secret]", token))
-	if err := b.Click("Sign in"); err != nil {
-		t.Log(err) // the resulting navigation may have interrupted the script
+	clickToNavigate(t, b, "Sign in")
+}
+
+func clickToNavigate(t *testing.T, b *browser.Browser, label string) {
+	t.Helper()
+	if err := b.Click(label); err != nil {
+		t.Log(err) // the navigation may have interrupted the script
 	}
 }
 
