@@ -57,7 +57,8 @@ func (f *findings) checkMoves(s *Snapshot) {
 		p := f.addf(GroupVolumeSplit, v.Volume, "it has copies on %s, and is in use on %s. Instances restart on the copy "+
 			"that they have used, and other tasks wait", strings.Join(v.Hosts, ", "),
 			cmp.Or(strings.Join(v.InUse, ", "), "none"))
-		p.Remedy = Remedyf("keep one copy, and move each other to the trash with `muster volume rm %s --node NODE`, "+
+		p.Remedy = Remedyf("if its service was global, run the service's file again, so that each node keeps its data; "+
+			"otherwise keep one copy, and move each other to the trash with `muster volume rm %s --node NODE`, "+
 			"or give each of its services and jobs a hostname constraint", v.Volume)
 	}
 	for _, m := range s.Moves {
