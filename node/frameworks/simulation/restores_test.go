@@ -258,11 +258,11 @@ func (w *world) changeCopy(st step) {
 	})
 }
 
-// wipeCopy runs `muster volume rm COPY`. If a conflict offers that copy of a group volume as the current data, the user
-// gives up its writes.
+// wipeCopy runs `muster volume rm COPY`. If a conflict offers that idle copy of a group volume as the current data, the
+// user gives up its writes.
 func (w *world) wipeCopy(now time.Time, v storage.VolumeSet) error {
 	offersCopy := func(d recovery.Difference) bool {
-		return d.ID == recovery.DifferenceID(recovery.Conflict, v.Instance)
+		return d.ID == recovery.DifferenceID(recovery.Conflict, v.Instance) && d.Confirm != ""
 	}
 	isDisputed := v.GroupVolume != "" && slices.ContainsFunc(w.scheduler().Differences(w.machines()), offersCopy)
 	if err := w.scheduler().Storage().WipeVolumes(now, v.Instance, w.machines()); err != nil || !isDisputed {
@@ -271,7 +271,11 @@ func (w *world) wipeCopy(now time.Time, v storage.VolumeSet) error {
 
 	id := v.Volumes[0].ID
 	for _, n := range w.nodes {
-		if c := n.groups.find(id); c != nil && slices.Contains(c.content, w.groupLine(keyOf(id), v.Host).head) {
+		c := n.groups.find(id)
+		if c == nil || (c == n.groups.installed[keyOf(id)] && n.usesGroupVolume(keyOf(id))) {
+			continue
+		}
+		if slices.Contains(c.content, w.groupLine(keyOf(id), v.Host).head) {
 			w.waiveGroupVolume(keyOf(id), v.Host)
 		}
 	}
