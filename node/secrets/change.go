@@ -59,6 +59,9 @@ func (s *Store) set(
 			err = addImpact(&result, uses)
 		}
 	}
+	if err == nil && result.Changed() {
+		err = s.checkRoutes(next, r, uses)
+	}
 	if err != nil {
 		return catalog.SetResult{}, err
 	}

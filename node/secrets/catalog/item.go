@@ -172,6 +172,7 @@ type Use struct {
 	// Confined reports whether a user who is limited to the group could have deployed the consumer. It is nil if the
 	// consumer's tasks do not receive the item.
 	Confined func(group string) bool
+	Routes   []RouteUse // the consumer's routes that need the current version
 
 	// These fields describe the effect of a planned change to the item.
 	Changes bool   // the consumer would get another version

@@ -1,0 +1,3 @@
+// Package routesecret parses the secrets that routes of the ingress name: TLS certificates and password files. Its
+// errors never quote a key or a password hash.
+package routesecret
