@@ -136,6 +136,10 @@ func (c liveCluster) LookupSecret(kind catalog.Kind, name string) (catalog.Item,
 	return c.b.cfg.Secrets.Lookup(kind, name)
 }
 
+func (c liveCluster) CheckRouteValue(name string, version int, use catalog.RouteUse) error {
+	return c.b.cfg.Secrets.CheckForRoute(name, version, use)
+}
+
 // placement.Subsystems
 
 func (c liveCluster) CheckTask(task *mesos.TaskInfo) error { return c.b.cfg.CheckTask(task) }

@@ -50,6 +50,7 @@ func (p Policy) CheckConfined(group, path string, a *definition.App, previousRol
 	reviewRoles(r, a, previousRole)
 	reviewAddresses(r, a)
 	reviewLogins(r, a)
+	reviewRouteSecrets(r, a)
 	p.reviewOfferedPorts(r, a)
 	if b := a.Backup; b != nil {
 		r.DenyIf(!strings.HasPrefix(b.To, definition.S3Scheme), "backup.to: a directory on the node")

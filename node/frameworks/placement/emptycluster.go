@@ -46,7 +46,8 @@ func (EmptyCluster) Directory() tenant.Directory { return tenant.Directory{} }
 func (EmptyCluster) LookupSecret(catalog.Kind, string) (catalog.Item, bool) {
 	return catalog.Item{}, false
 }
-func (EmptyCluster) HasSecretDir() bool { return true }
+func (EmptyCluster) CheckRouteValue(string, int, catalog.RouteUse) error { return nil }
+func (EmptyCluster) HasSecretDir() bool                                  { return true }
 
 func (EmptyCluster) CheckTask(*mesos.TaskInfo) error                  { return nil }
 func (EmptyCluster) CheckVolume(string, *definition.CSIVolume) string { return "" }

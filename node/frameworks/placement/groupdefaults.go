@@ -29,6 +29,7 @@ func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []s
 	next := *a
 	next.Secrets = d.expandSources(a, catalog.Secret)
 	next.Configs = d.expandSources(a, catalog.Config)
+	next.Expose = d.expandRouteSecrets(a)
 	if a.Backup != nil && (d.Previous == nil || !reflect.DeepEqual(a.Backup, d.Previous.Backup)) {
 		next.Backup = new(*a.Backup)
 		next.Backup.Secret = d.Home.Absolute(a.Backup.Secret)

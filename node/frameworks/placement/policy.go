@@ -133,6 +133,8 @@ type Groups interface {
 	Directory() tenant.Directory
 	// LookupSecret finds a cluster secret or config by its clean name.
 	LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool)
+	// CheckRouteValue returns an error unless a route can use a version of a secret. Version 0 is the current one.
+	CheckRouteValue(name string, version int, use catalog.RouteUse) error
 	// HasSecretDir reports whether any node may have a secret_dir.
 	HasSecretDir() bool
 }

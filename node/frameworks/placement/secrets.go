@@ -214,20 +214,24 @@ func secretVolume(s *mesos.Secret, containerPath string, readOnly bool) *mesos.V
 	}
 }
 
-// WithNextVersion returns the policy as it would be after a new value of a secret or config is set.
+// WithNextVersion returns the policy as it would be after a new value of a secret or config is set. If r has a version,
+// the new value is that of this stored version.
 func (p Policy) WithNextVersion(r catalog.Reference) Policy {
-	return p.withSecret(catalog.Lookup(p.LookupSecret).NextVersion(r.Kind, r.Name))
+	item := catalog.Lookup(p.LookupSecret).NextVersion(r.Kind, r.Name)
+	p.Cluster = assumedSecret{Cluster: p.Cluster, item: item, valueOf: r.Version}
+	return p
 }
 
 func (p Policy) withSecret(item catalog.Item) Policy {
-	p.Cluster = assumedSecret{p.Cluster, item}
+	p.Cluster = assumedSecret{Cluster: p.Cluster, item: item}
 	return p
 }
 
 // assumedSecret is a cluster in which item replaces the secret or config of the same name.
 type assumedSecret struct {
 	Cluster
-	item catalog.Item
+	item    catalog.Item
+	valueOf int // the stored version that has the item's value; 0 if there is none
 }
 
 func (c assumedSecret) LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool) {

@@ -28,6 +28,9 @@ func (s *Scheduler) admit(c Change, u Update) error {
 		if err == nil {
 			err = s.storage.CheckWriteSet(c, c[id])
 		}
+		if err == nil {
+			err = s.checkRouteSecrets(s.services[id], c[id], u)
+		}
 		if len(c) > 1 {
 			err = definition.WithID(id, err)
 		}

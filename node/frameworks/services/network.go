@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/node/frameworks/definition"
@@ -157,7 +158,7 @@ func routeOptions(e definition.Expose) route.Options {
 }
 
 // checkExposeConflicts rejects a change that would give two services the same ingress address. It also rejects a change
-// that would give one host two different certificate sources.
+// that would give one host two different certificates.
 func (ns *namespace) checkExposeConflicts(c Change) error {
 	var changed []*definition.App
 	for _, id := range slices.Sorted(maps.Keys(c)) {
@@ -170,31 +171,43 @@ func (ns *namespace) checkExposeConflicts(c Change) error {
 	}
 	type hostUse struct{ service, certificate string }
 	addresses, hosts := map[string]string{}, map[string]hostUse{}
-	claim := func(a *definition.App) {
-		for _, e := range a.Expose {
-			addresses[e.Address()] = a.ID
-			if first, ok := hosts[e.Host]; e.Host != "" && (!ok || a.ID < first.service) { // independent of map order
-				hosts[e.Host] = hostUse{a.ID, e.CertificateSource()}
-			}
+	claim := func(id string, e definition.Expose) {
+		addresses[e.Address()] = id
+		if first, ok := hosts[e.Host]; e.Host != "" && (!ok || id < first.service) { // independent of map order
+			hosts[e.Host] = hostUse{id, describeCertificate(e)}
 		}
 	}
 	for id, sv := range ns.services {
 		if _, replaced := c[id]; !replaced && sv.App != nil {
-			claim(sv.App)
+			for _, e := range sv.App.Expose {
+				claim(sv.App.ID, e)
+			}
 		}
 	}
 	for _, a := range changed {
 		for i, e := range a.Expose {
-			at, certificate := fmt.Sprintf("/expose(%d)", i), e.CertificateSource()
+			at, certificate := fmt.Sprintf("/expose(%d)", i), describeCertificate(e)
 			if other, taken := addresses[e.Address()]; taken {
 				return invalid(at, "%s cannot use %s, because %s already exposes it", a.ID, e.Address(), other)
 			}
 			if other, shared := hosts[e.Host]; shared && other.certificate != certificate {
-				return invalid(at+"/certificate", "%s has %q for %s, but %s has %q: a host has one certificate",
+				field := "/certificate"
+				if e.CertificateSecret != "" {
+					field = "/certificateSecret"
+				}
+				return invalid(at+field, "%s has %s for %s, but %s has %s: a host has one certificate",
 					a.ID, certificate, e.Host, other.service, other.certificate)
 			}
+			claim(a.ID, e)
 		}
-		claim(a)
 	}
 	return nil
+}
+
+// describeCertificate returns the same text for two routes only if they have the same certificate.
+func describeCertificate(e definition.Expose) string {
+	if e.CertificateSecret != "" {
+		return "the secret " + definition.Path(e.CertificateSecret, "/")
+	}
+	return strconv.Quote(e.CertificateSource())
 }

@@ -33,6 +33,22 @@ func (s *Scheduler) resolveSecrets(c Change) error {
 	return definition.Join(errs...)
 }
 
+// checkRouteSecrets returns an error if a route of a requested definition cannot use its secret. sv is the existing
+// service, or nil. The routes of a rollback count as accepted, so that a failed update can always be undone.
+func (s *Scheduler) checkRouteSecrets(sv *Service, next *definition.App, u Update) error {
+	if next == nil {
+		return nil
+	}
+	var accepted []*definition.App
+	if sv != nil {
+		accepted = append(accepted, sv.App, sv.Active, sv.rollbackTarget())
+	}
+	if u.rollsBack(s.App(next.ID)) {
+		accepted = append(accepted, next)
+	}
+	return s.policy.CheckRouteSecrets(next, consumerOf(next), accepted...)
+}
+
 // hasSameTasks is like SameRunSpec, but ignores the mode, which changes when a global service is stopped or resumed.
 func hasSameTasks(before, next *definition.App) bool {
 	inEarlierMode := *next
@@ -55,6 +71,7 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		if sv := s.services[id]; sv.isService() {
 			shared := s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.earlierDefinitions()...)
+			shared = s.policy.AddRouteUses(shared, consumerOf(sv.App), change, sv.App, sv.Active, sv.rollbackTarget())
 			uses = append(uses, placement.AddNodeUses(shared, consumerOf(sv.App), change, sv.nodeValues())...)
 			uses = placement.AddBackupUses(uses, consumerOf(sv.App), change, sv.App.Backup)
 		}

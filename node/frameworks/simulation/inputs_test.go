@@ -185,6 +185,8 @@ func (w *world) LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool
 	return w.secrets(kind, name)
 }
 
+func (*world) CheckRouteValue(string, int, catalog.RouteUse) error { return nil }
+
 func (w *world) HasSecretDir() bool { return !w.scenario.has("no-secret-dir") }
 
 // setSecret stores a new version of a secret, and restarts the services that use it.

@@ -20,7 +20,7 @@ type certificate struct {
 }
 
 // addCertificates gives all routes of a host the certificate of the oldest Ingress that has a route and a tls entry for
-// it. Other hosts use the cluster's CA, so that their names are not sent to a public CA.
+// it. Other hosts use the ingress CA, so that their names are not sent to a public CA.
 func (p *plan) addCertificates(hosts map[*ingress][]string) {
 	chosen := map[string]certificate{}
 	for _, i := range p.ingresses {
@@ -58,7 +58,7 @@ func (p *plan) certificateFor(i *ingress, host string) certificate {
 			err = errTooLarge
 		}
 		if err != nil {
-			p.warn(i.subject(), "%s has a certificate of the cluster's CA instead of the Secret %s: %v", host, entry.SecretName, err)
+			p.warn(i.subject(), "%s has a certificate of the ingress CA instead of the Secret %s: %v", host, entry.SecretName, err)
 			return certificate{source: route.ClusterCertificate}
 		}
 		return certificate{route.SecretCertificate, pem}

@@ -39,9 +39,10 @@ type Cluster struct {
 	MayHaveExpired func(image string) bool
 	ImagePlatforms func(image string) placement.ImagePlatforms
 
-	Tenants      func() tenant.Directory
-	Secrets      catalog.Lookup
-	HasSecretDir func() bool
+	Tenants         func() tenant.Directory
+	Secrets         catalog.Lookup
+	CheckRouteValue func(name string, version int, use catalog.RouteUse) error
+	HasSecretDir    func() bool
 
 	CheckTask        func(task *mesos.TaskInfo) error
 	CheckVolume      func(agent string, v *definition.CSIVolume) string
@@ -203,6 +204,13 @@ func (f fake) LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool) 
 		return empty.LookupSecret(kind, name)
 	}
 	return f.set.Secrets(kind, name)
+}
+
+func (f fake) CheckRouteValue(name string, version int, use catalog.RouteUse) error {
+	if f.set.CheckRouteValue == nil {
+		return empty.CheckRouteValue(name, version, use)
+	}
+	return f.set.CheckRouteValue(name, version, use)
 }
 
 func (f fake) HasSecretDir() bool {

@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/projects"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/secrets/catalog"
 	"muster/offers/extension/composelabel"
 )
 
@@ -59,11 +60,12 @@ func (f *Feature) checkItems(
 	ctx context.Context, caller projects.Caller, c projects.Cluster, items []projects.Item,
 ) (assumed []string, _ error) {
 	for _, item := range items {
-		assumed = append(assumed, item.Key())
 		stored, _ := c.Lookup(item.Kind, item.Name)
-		if _, exists := stored.Version(item.Version); !exists {
-			continue // a client that only plans has not stored it
+		if _, exists := stored.Version(item.Version); !exists { // a client that only plans has not stored it
+			assumed = append(assumed, item.Key())
+			continue
 		}
+		assumed = append(assumed, catalog.Reference{Kind: item.Kind, Name: item.Name, Version: item.Version}.String())
 
 		use, err := f.callFor(projects.UseItem{Item: item})
 		if err != nil {
