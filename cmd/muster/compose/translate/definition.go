@@ -23,6 +23,7 @@ func (s *service) finishService() {
 	if len(s.Constraints) > 0 {
 		s.fields["constraints"] = s.Constraints
 	}
+	s.resolveRouteSecrets()
 	s.Definition = s.toJSON(s.fields)
 	s.applyExtension(s.Definition)
 	for _, f := range definition.UnknownFields(s.Definition) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -82,9 +83,52 @@ func (s *service) mountItem(kind catalog.Kind, name string, ref definition.Secre
 		v.Config = name
 	}
 	s.volumeMounts = append(s.volumeMounts, v)
-	if slices.ContainsFunc(s.out.Items, func(i Item) bool { return i.Kind == kind && i.Name == ref.Source }) {
-		s.addToLabel(ItemsLabel, string(kind)+":"+ref.Source)
+	s.labelItem(kind, ref.Source)
+}
+
+// labelItem records that the service uses a secret or config, if that belongs to the project. It is then uploaded with
+// the service, and is a part of its releases.
+func (s *service) labelItem(kind catalog.Kind, stored string) {
+	if slices.ContainsFunc(s.out.Items, func(i Item) bool { return i.Kind == kind && i.Name == stored }) {
+		s.addToLabel(ItemsLabel, string(kind)+":"+stored)
 	}
+}
+
+// resolveRouteSecrets replaces the names of top-level secrets in x-muster.expose with their names in the cluster. It
+// leaves values of the wrong type to the validation.
+func (s *service) resolveRouteSecrets() {
+	routes, isList := s.extra["expose"].([]any)
+	if !isList {
+		return
+	}
+
+	routes = slices.Clone(routes) // services may share them through a YAML anchor
+	for i := range routes {
+		route, isObject := routes[i].(map[string]any)
+		if !isObject {
+			continue
+		}
+		route = maps.Clone(route)
+		for _, field := range []string{string(catalog.CertificateField), string(catalog.PasswordField)} {
+			if name, _ := route[field].(string); name != "" {
+				route[field] = s.routeSecret(field, name)
+			}
+		}
+		routes[i] = route
+	}
+	s.extra["expose"] = routes
+}
+
+// routeSecret returns the cluster's name for a top-level secret, or for an absolute name.
+func (s *service) routeSecret(field, name string) string {
+	if _, declared := s.Project.Secrets[name]; declared {
+		name = s.storedName(catalog.Secret, name)
+	} else if !path.IsAbs(name) {
+		s.failAt(extensionKey+".expose."+field, "got %q, expected an entry of the top-level key secrets, or the "+
+			"absolute name of a secret in the cluster", name)
+	}
+	s.labelItem(catalog.Secret, name)
+	return name
 }
 
 // storedName returns the cluster's name for an entry of the top-level key secrets or configs. On first use, it adds
