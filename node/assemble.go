@@ -155,7 +155,7 @@ func (n *Node) assembleAdministration() (err error) {
 	})
 	n.admin = membership.New(membership.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
-		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,
+		Users: n.users, Log: n.log, CheckDemotion: n.checkDemotion,
 		ClusterNames:    func() ([]string, error) { return n.settings.ClusterNames() },
 		RejectAnonymous: userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg)),
 	})
@@ -210,8 +210,9 @@ func (n *Node) assembleApplications() (err error) {
 		Node: n.cfg, Machine: n.machine.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views,
 		Locator: leaderLocator{n.mesh.Directory()}, Users: n.auth.Users, ACLs: n.acls,
 		Agent: n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
-		FetchLoginKey: loginapi.FetchKey(n.forwarder),
-		TrafficLeader: n.trafficLeader(),
+		FetchLoginKey:          loginapi.FetchKey(n.forwarder),
+		TrafficLeader:          n.trafficLeader(),
+		AwaitCertificateChange: certapi.AwaitChange(n.forwarder),
 	}); err != nil {
 		return err
 	}

@@ -207,7 +207,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		feature.Routes(n.localRestartRoutes),
 		feature.Routes(n.upgrades.Routes),
 		feature.Routes(n.installer.Routes),
-		certapi.New(n.terms, n.mesh.Directory(), n.admin),
+		certapi.New(n.terms, n.mesh.Directory(), n.admin, n.secrets),
 		n.admin,
 		feature.Routes(n.departure.Routes),
 		feature.Routes(n.promotionRoutes),

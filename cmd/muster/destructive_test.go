@@ -22,7 +22,7 @@ var notDestructive = map[string]string{
 	"it removes a setting or a credential, which can be created again": `cluster ca retire, cluster silence rm,
 		cluster webhook rm, context rm, group rm, node maintenance schedule, node settings rm, node settings unset,
 		role quota rm, role unreserve, token rm, user rm, user sso rm, user sso rule rm,
-		user token replace, user token rm`,
+		user token replace, user token rm, cluster ca domain rm`,
 	"it stops nothing, and the data stays or can be downloaded again": `cluster recovery discard, image prune,
 		node deactivate, node demote, node maintenance stop, node replace, rollout cancel, volume csi deregister`,
 	"it returns to the last good release, and keeps all data":            `compose cancel`,

@@ -158,8 +158,9 @@ var mayImport = map[string][]string{
 	"node/rewind":                  {"node/link", "node/problems", "consensus", "isolate/lib/backoff", "offers", "p2p/host"},
 	"node/master/agentguard":       {"node/lib/statuslimit", "node/link", "offers"},
 	"node/secrets/catalog":         {},
+	"node/secrets/routesecret":     {},
 	"node/api/apitls":              {"node/client", "node/config", "node/tlscert", "offers/registry", "p2p"},
-	"node/network/ingress/certapi": {"node/frameworks/services", "node/network/ingress/certs", "node/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},
+	"node/network/ingress/certapi": {"node/secrets", "node/frameworks/services", "node/network/ingress/certs", "node/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},
 	"node/users/userapi":           {"node/users/auth", "node/config", "node/link", "isolate/lib/durable", "offers/acl", "offers/registry", "p2p"},
 
 	"node/fleet/release":      {"node/fleet/selector", "node/fleet/waves", "node/apitypes", "isolate/image/blob", "offers/registry"},
@@ -204,7 +205,7 @@ var mayImport = map[string][]string{
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/lib/durable", "offers/registry"},
 	"node/network/ingress/login":         {"node/netmap", "node/users", "isolate/lib/durable", "offers/acl"},
 	"node/network/ingress/loginapi":      {"node/network/ingress/login", "node/frameworks/services", "node/users", "offers/acl", "offers/registry"},
-	"node/network/ingress/proxy":         {"node/network/ingress/traffic", "node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
+	"node/network/ingress/proxy":         {"node/secrets/routesecret", "node/network/ingress/traffic", "node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
 
 	"node/volumes":                   {"offers/extension/claimvolume", "node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation", "offers/acl"}, // the last import is only for tests
 	"node/volumes/tree":              {},

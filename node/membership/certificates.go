@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -46,30 +47,24 @@ func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []identity.CA
-	l.terms.Read(func(s *registry.State) {
-		all = append(all, IssuingCA(s), identity.CA{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
-		if r := s.Rotation(); r != nil {
-			all = append(all, nextOf(r))
+	issuing, err := l.TLSAuthority()
+	if err != nil {
+		return nil, err
+	}
+	trusted, err := l.TLSAuthorities()
+	if err != nil {
+		return nil, err
+	}
+
+	out := certified{Roots: issuing.PEM()}
+	for _, a := range trusted {
+		if !bytes.Equal(a.DER(), issuing.DER()) {
+			out.Roots = append(out.Roots, a.PEM()...)
 		}
-	})
-	var out certified
-	var seen []uint64
-	for i, one := range all {
-		if i > 0 && slices.Contains(seen, one.Generation()) {
-			continue
-		}
-		seen = append(seen, one.Generation())
-		a, err := l.tlsAuthorities.Get(l.mesh.ClusterName(), one.Generation(), one.CAKey)
-		if err != nil {
-			return nil, err
-		}
-		if i == 0 {
-			if out.Certificate, err = a.IssueForNode(o.Key, names, time.Now()); err != nil {
-				return nil, fmt.Errorf("%w: %w", feature.ErrRefused, err)
-			}
-		}
-		out.Roots = append(out.Roots, a.PEM()...)
+	}
+	out.Certificate, err = issuing.IssueForNode(o.Key, names, time.Now())
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", feature.ErrRefused, err)
 	}
 	return out, nil
 }
@@ -85,11 +80,12 @@ func (l *Leader) grantNames(ctx context.Context, member feature.Sender, names []
 	}
 	var secured bool
 	if l.terms.Read(func(s *registry.State) { secured = s.Secured() }); secured {
-		names = tlscert.ValidNames(names)
-		l.terms.Read(func(s *registry.State) { names = l.withoutExposedHosts(s, member.Peer, names) })
-		return l.tlsNames.claim(ctx, l.terms.Current(), member.Peer, names)
+		return l.tlsNames.claim(ctx, l.terms.Current(), member.Peer, tlscert.ValidNames(names))
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !l.MayCertify(member, name) }), nil
+	if member.Trusted {
+		return names, nil
+	}
+	return withoutOthersNames(l.mesh.Directory(), identity.PeerID(member.Peer), names), nil
 }
 
 // TLSAuthority returns the CA that currently signs TLS certificates. It must be called on the leader.
@@ -99,15 +95,37 @@ func (l *Leader) TLSAuthority() (*tlscert.CA, error) {
 	return l.tlsAuthorities.Get(l.mesh.ClusterName(), authority.Generation(), authority.CAKey)
 }
 
-// MayCertify reports whether a member may have a TLS certificate for a name.
-func (l *Leader) MayCertify(member feature.Sender, name string) bool {
-	if member.Confined {
-		clusterNames, err := l.clusterNames() // Announce logs the error
-		if err != nil || coversAny(name, clusterNames) || l.tlsNames.coversVoter(l.terms.Current(), name) {
-			return false
+// TLSAuthorities returns the CA that is not retired yet, and then its successor if a rotation is in progress. It must
+// be called on the leader.
+func (l *Leader) TLSAuthorities() (all []*tlscert.CA, _ error) {
+	var keys []identity.CA
+	l.terms.Read(func(s *registry.State) {
+		keys = append(keys, identity.CA{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
+		if r := s.Rotation(); r != nil {
+			keys = append(keys, nextOf(r))
+		}
+	})
+	for _, one := range keys {
+		a, err := l.tlsAuthorities.Get(l.mesh.ClusterName(), one.Generation(), one.CAKey)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, a)
+	}
+	return all, nil
+}
+
+// APINames returns the lower-case names under which clients reach the API of the cluster or of a node, except for
+// localhost. A confined member contributes only the names that it has been granted. It must be called on the leader.
+func (l *Leader) APINames() []string {
+	stored, _ := l.clusterNames() // Announce logs the error, and the directory keeps the last known names
+	names := slices.Concat(stored, l.mesh.Directory().ClusterNames(), l.tlsNames.listGranted(l.terms.Current()))
+	for _, d := range l.mesh.Directory().Nodes() {
+		if node := peers.IdentifiersOf(d); !node.Confined {
+			names = append(names, strings.ToLower(node.Name), strings.ToLower(node.Hostname))
 		}
 	}
-	return member.Trusted || len(withoutOthersNames(l.mesh.Directory(), identity.PeerID(member.Peer), []string{name})) > 0
+	return slices.DeleteFunc(names, isLoopbackName)
 }
 
 // coversAny reports whether a certificate for host, which may be a wildcard, is valid for one of the lower-case names.

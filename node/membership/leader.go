@@ -36,8 +36,6 @@ type Config struct {
 	CheckDemotion func(ctx context.Context, agent string) error
 	// RejectAnonymous requires the node's root token in a cluster without users.
 	RejectAnonymous func(feature.Handler) feature.Handler
-	// WithoutExposedHosts removes the hosts of services from the names for a member's API certificate.
-	WithoutExposedHosts func(s *registry.State, peer string, names []string) []string
 }
 
 // Quorum is the part of consensus.Quorum that manages membership. Writes go through the term instead.
@@ -82,10 +80,9 @@ type Leader struct {
 	tokenAddresses *feature.Table[[]string] // by token ID
 	promotions     *feature.Table[promotion]
 
-	clusterNames        func() ([]string, error)
-	rejectAnonymous     func(feature.Handler) feature.Handler
-	checkDemotion       func(ctx context.Context, agent string) error
-	withoutExposedHosts func(s *registry.State, peer string, names []string) []string
+	clusterNames    func() ([]string, error)
+	rejectAnonymous func(feature.Handler) feature.Handler
+	checkDemotion   func(ctx context.Context, agent string) error
 }
 
 // New returns a Leader.
@@ -93,8 +90,8 @@ func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
 		master: cfg.Master, users: cfg.Users, log: cfg.Log,
-		tlsNames:            tlsNames{directory: cfg.Mesh.Directory()},
-		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
+		tlsNames:        tlsNames{directory: cfg.Mesh.Directory()},
+		checkDemotion:   cfg.CheckDemotion,
 		replacements:    feature.NewTable[replacement.Record](cfg.Terms, replacement.Store),
 		tokenAddresses:  feature.NewTable[[]string](cfg.Terms, tokenAddressesStore),
 		clusterNames:    cfg.ClusterNames,

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -137,26 +138,10 @@ func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
 	})
 }
 
-// coversVoter reports whether a certificate for host, which may be a wildcard, would be valid for the API of a member
-// that may vote.
-func (t *tlsNames) coversVoter(term *feature.Term, host string) (covers bool) {
-	t.read(term, func(s *registry.State) {
-		names := []string{foldTLSName(host)}
-		if domain, wildcard := strings.CutPrefix(names[0], "*."); wildcard {
-			for name := range t.holders {
-				if _, parent, _ := strings.Cut(name, "."); parent == domain {
-					names = append(names, name)
-				}
-			}
-		}
-		for _, name := range names {
-			for holder := range t.holders[name] {
-				m := s.Member(holder)
-				covers = covers || m != nil && registry.MayVote(m.GetRole())
-			}
-		}
-	})
-	return covers
+// listGranted returns the names in the certificates of all members, in no particular order.
+func (t *tlsNames) listGranted(term *feature.Term) (names []string) {
+	t.read(term, func(*registry.State) { names = slices.Collect(maps.Keys(t.holders)) })
+	return names
 }
 
 // read calls f with the lock held and the maps loaded.

@@ -60,7 +60,7 @@ func (f *Feature) newIngress() (*ingress.Ingress, error) {
 		Certificates: certs.Config{
 			FileDir: f.cfg.Node.IngressCertDir,
 			ACME:    certs.ACME{Directory: f.cfg.Node.ACMEDirectoryURL(), Email: f.cfg.Node.ACMEEmail, CAFile: f.cfg.Node.ACMECAFile},
-			Map:     f.Local.Map, Sync: f.cfg.SyncCertificates,
+			Map:     f.Local.Map, Sync: f.cfg.SyncCertificates, AwaitChange: f.cfg.AwaitCertificateChange,
 		},
 		Login: login.Config{
 			URL: f.cfg.Node.IngressLoginURL, Map: f.Local.Map, Users: f.cfg.Users.Table, FetchKey: f.cfg.FetchLoginKey,

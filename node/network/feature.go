@@ -57,7 +57,9 @@ type Config struct {
 	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
 	// FetchLoginKey returns the key that verifies the sessions of routes with login.
 	FetchLoginKey func(context.Context) (ed25519.PublicKey, error)
-	Log           *slog.Logger
+	// AwaitCertificateChange is certs.Config.AwaitChange.
+	AwaitCertificateChange func(ctx context.Context, revision string) (string, error)
+	Log                    *slog.Logger
 }
 
 // Machine holds the host facilities of the cluster network.

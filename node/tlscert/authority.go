@@ -2,7 +2,6 @@ package tlscert
 
 import (
 	"bytes"
-	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/hkdf"
@@ -44,36 +43,43 @@ func NewCA(cluster string, number uint64, key []byte) (*CA, error) {
 	if len(key) == 0 {
 		return nil, errors.New("this node does not have the CA's private key")
 	}
-	a := &CA{}
-	for i := byte(0); a.key == nil; i++ { // retry, because one in 2^32 scalars is not a valid key
-		scalar, err := hkdf.Key(sha256.New, key, nil, "muster: authority of HTTP certificates "+string('0'+rune(i)), 32)
-		if err != nil {
-			return nil, err
-		}
-		a.key, _ = ecdsa.ParseRawPrivateKey(elliptic.P256(), scalar)
+	private, id, err := deriveKey(key, "muster: authority of HTTP certificates ")
+	if err != nil {
+		return nil, err
 	}
 	name := "muster cluster " + cluster
 	if number > 0 {
 		name = fmt.Sprintf("%s, authority %d", name, number)
 	}
-	public, err := x509.MarshalPKIXPublicKey(&a.key.PublicKey)
-	if err != nil {
-		return nil, err
-	}
-	id := sha256.Sum256(public)
-	root := &x509.Certificate{
+	certificate, err := selfSign(&x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes(id[:16]), SubjectKeyId: id[:20],
 		Subject: pkix.Name{CommonName: name}, NotBefore: rootFrom, NotAfter: rootUntil,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+	}, private)
+	return &CA{certificate: certificate, key: private}, err
+}
+
+// deriveKey returns the key for a purpose, and the digest of its public key.
+func deriveKey(secret []byte, purpose string) (key *ecdsa.PrivateKey, id [sha256.Size]byte, _ error) {
+	for i := byte(0); key == nil; i++ { // retry, because one in 2^32 scalars is not a valid key
+		scalar, err := hkdf.Key(sha256.New, secret, nil, purpose+string('0'+rune(i)), 32)
+		if err != nil {
+			return nil, id, err
+		}
+		key, _ = ecdsa.ParseRawPrivateKey(elliptic.P256(), scalar)
 	}
-	// Sign without a random source. The signature is then deterministic (RFC 6979), so every leader produces an
-	// identical certificate.
-	raw, err := x509.CreateCertificate(nil, root, root, &a.key.PublicKey, a.key)
+	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	return key, sha256.Sum256(public), err
+}
+
+// selfSign signs without a random source. The signature is then deterministic (RFC 6979), so every leader produces an
+// identical certificate.
+func selfSign(root *x509.Certificate, key *ecdsa.PrivateKey) (*x509.Certificate, error) {
+	raw, err := x509.CreateCertificate(nil, root, root, &key.PublicKey, key)
 	if err != nil {
 		return nil, err
 	}
-	a.certificate, err = x509.ParseCertificate(raw)
-	return a, err
+	return x509.ParseCertificate(raw)
 }
 
 // CACache caches the results of NewCA, which costs more than issuing a certificate. It gains one entry per CA
@@ -145,14 +151,6 @@ func (a *CA) IssueForNode(public []byte, names []string, now time.Time) ([]byte,
 		}
 	}
 	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, key, a.key)
-}
-
-// IssueForHost issues a certificate for a host name that the ingress serves. The name may be a wildcard. The caller
-// must validate it.
-func (a *CA) IssueForHost(public crypto.PublicKey, host string, now time.Time) ([]byte, error) {
-	leaf := newLeaf(host, now)
-	leaf.DNSNames = []string{host}
-	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, public, a.key)
 }
 
 // IsIssuerOf reports whether a certificate names this CA as its issuer. It does not verify the signature.

@@ -20,6 +20,7 @@ const authorityPath = "/muster/v1/authority"
 func caCommand() *cobra.Command {
 	c := &cobra.Command{Use: "ca", Short: "Manage the cluster's certificate authority (CA)"}
 	c.AddCommand(caShowCommand(), caFingerprintCommand(), caRotateCommand(), caRetireCommand(), caExportCommand())
+	c.AddCommand(caDomainCommand())
 	return c
 }
 
@@ -34,18 +35,28 @@ func caShowCommand() *cobra.Command {
 }
 
 func caExportCommand() *cobra.Command {
+	var ingress bool
 	c := cli.Command("export", "Print the CA certificate that clients need to verify the HTTP APIs", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		pem, err := cli.DownloadCAs(c.Context(), nodes)
+		download := cli.DownloadCAs
+		if ingress {
+			download = downloadIngressCAs
+		}
+		pem, err := download(c.Context(), nodes)
 		if err != nil {
 			return err
 		}
 		_, err = c.OutOrStdout().Write(pem)
 		return err
 	})
-	c.Long = `Prints the certificate in PEM format. Pass the file to --ca, or to any other HTTPS client.`
+	c.Long = `Prints the certificate in PEM format. Pass the file to --ca, or to any other HTTPS client.
+
+The hosts that the ingress serves have a separate CA, which --ingress selects. That one is limited to
+the domains in "muster cluster ca domain list".`
 	c.Example = `  muster cluster ca export > ca.pem       # on a node; then anywhere
   muster node list --api https://node1:5050 --ca ca.pem
-  curl --cacert ca.pem https://node1:5050/state`
+  curl --cacert ca.pem https://node1:5050/state
+  muster cluster ca export --ingress > ingress-ca.pem`
+	c.Flags().BoolVar(&ingress, "ingress", false, "print the CA certificate for the hosts of routes instead")
 	return c
 }
 

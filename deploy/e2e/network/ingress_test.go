@@ -103,7 +103,7 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	if shown := string(all[1].CLI("service", "show", "/shop/web")); !strings.Contains(shown, "shop.test -> http") {
 		t.Errorf("service show does not list the route:\n%s", shown)
 	}
-	roots := all[0].CLI("cluster", "ca", "export")
+	roots := all[0].CLI("cluster", "ca", "export", "--ingress")
 	c := e2e.IngressClient(t, all[0], roots)
 	e2e.AwaitBody(t, c, "http://shop.test:7000", "v1")
 

@@ -3,8 +3,8 @@ package certapi
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
+	"time"
 
 	"muster/node/feature"
 	"muster/node/frameworks/services"
@@ -27,8 +27,10 @@ const TrustedLabel = "ingress"
 type CA interface {
 	// TLSAuthority returns the CA that currently signs TLS certificates.
 	TLSAuthority() (*tlscert.CA, error)
-	// MayCertify reports whether a member may have a certificate for a name.
-	MayCertify(member feature.Sender, name string) bool
+	// TLSAuthorities returns the CA that is not retired yet, and then its successor if a rotation is in progress.
+	TLSAuthorities() ([]*tlscert.CA, error)
+	// APINames returns the lower-case names under which clients reach the API of the cluster or of a node.
+	APINames() []string
 }
 
 // Sync returns the certs.Config.Sync of an ingress node.
@@ -39,40 +41,57 @@ func Sync(client feature.Client) func(context.Context, certs.Request) (certs.Res
 }
 
 type server struct {
-	terms *feature.Terms
-	nodes *directory.Directory
-	ca    CA
-	store *certs.Store
+	terms     *feature.Terms
+	nodes     *directory.Directory
+	ca        CA
+	secrets   SecretStore
+	store     *certs.Store
+	domains   *feature.Table[[]string] // of the ingress CA, sorted
+	revisions revisions
 }
 
-// New returns the feature that serves the ingress nodes.
-func New(terms *feature.Terms, nodes *directory.Directory, ca CA) feature.Feature {
-	s := &server{terms: terms, nodes: nodes, ca: ca}
+// New returns the feature that serves the ingress nodes, and the API of the ingress CA.
+func New(terms *feature.Terms, nodes *directory.Directory, ca CA, secrets SecretStore) feature.Feature {
+	s := &server{terms: terms, nodes: nodes, ca: ca, secrets: secrets}
 	s.store = certs.NewStore(terms, s.readCluster)
-	return feature.Routes(func() []feature.Route {
-		return []feature.Route{{
-			Pattern: "POST " + path, Handle: feature.JSONBody(s.serveSync), MaxBody: 2 * certs.MaxFileBytes,
-			Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
-		}}
+	s.domains = feature.NewTable[[]string](terms, domainsStore)
+	return s
+}
+
+// Routes implements feature.Feature.
+func (s *server) Routes() []feature.Route {
+	return append(s.caRoutes(), feature.Route{
+		Pattern: "POST " + path, Handle: feature.JSONBody(s.serveSync), MaxBody: 2 * certs.MaxFileBytes,
+		Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
+	}, feature.Route{
+		Pattern: "POST " + changesPath, Handle: feature.JSONBody(s.serveChanges), Timeout: maxWait + 5*time.Second,
+		Audience: feature.Members, Forwarders: feature.AnyMember, AllowConfined: true,
 	})
 }
 
-// serveSync handles a certificate exchange with an ingress node. Any member can claim to be an ingress node. Private
-// keys of publicly trusted certificates are therefore not sent to nodes with the worker role. Only the operator can
-// grant another role.
+// Gauges implements feature.Feature.
+func (*server) Gauges(func(string, float64)) {}
+
+// serveSync handles a certificate exchange with an ingress node. Any member can claim to be an ingress node. Secrets
+// and the private keys of publicly trusted certificates are therefore not sent to nodes with the worker role. Only the
+// operator can grant another role.
 func (s *server) serveSync(r *http.Request, request certs.Request) (any, error) {
 	from := feature.SenderOf(r)
+	if err := s.checkIngressNode(from); err != nil {
+		return nil, err
+	}
+	return s.store.Sync(r.Context(), certs.Member{Peer: from.Peer, Trusted: s.mayHoldKeys(from.Peer)}, request)
+}
+
+func (s *server) checkIngressNode(from feature.Sender) error {
 	if from.Confined && !s.hasIngressLabel(from.Peer) {
-		return nil, feature.Errorf(http.StatusForbidden, "in a secured cluster, this node receives the keys of exposed hosts "+
-			"only after an admin has run `muster node set %s --label %s=true`", from.Name, TrustedLabel)
+		return feature.Errorf(http.StatusForbidden, "in a secured cluster, this node receives the keys of exposed "+
+			"hosts only after an admin has run `muster node set %s --label %s=true`", from.Name, TrustedLabel)
 	}
 	if ingress, _ := s.announcesIngress(from.Peer); !ingress {
-		return nil, fmt.Errorf("%w: it has not announced the setting ingress", feature.ErrForwardingDenied)
+		return fmt.Errorf("%w: it has not announced the setting ingress", feature.ErrForwardingDenied)
 	}
-	return s.store.Sync(r.Context(), certs.Member{
-		Peer: from.Peer, Trusted: s.mayHoldKeys(from.Peer),
-		MayUse: func(host string) bool { return s.ca.MayCertify(from, host) },
-	}, request)
+	return nil
 }
 
 func (s *server) hasIngressLabel(peer string) (has bool) {
@@ -108,20 +127,38 @@ func (s *server) mayHoldKeys(peer string) bool {
 }
 
 func (s *server) readCluster() (c certs.Cluster, err error) {
-	var definitions, records map[string][]byte
+	c = certs.Cluster{
+		Hosts: map[string]route.CertificateSource{}, Secrets: certs.NewSecrets(),
+		NodeNames: certs.NewNodeNames(s.ca.APINames()), IsIngress: s.isIngress, MayHoldKeys: s.mayHoldKeys,
+	}
+	var entries, records map[string][]byte
 	s.terms.Read(func(state *registry.State) {
-		definitions, records = state.Entries(services.Store), state.Entries(exposed.Store)
+		entries, records = state.Entries(services.Store), state.Entries(exposed.Store)
+		c.Upgrading = !state.UpgradeFinished() // 0.7.0 lacks the ingress CA
 	})
-	c.Hosts, c.IsIngress, c.MayHoldKeys = map[string]route.CertificateSource{}, s.isIngress, s.mayHoldKeys
-	c.Secrets = map[string]string{}
+
 	kubernetes, _ := exposed.Decode(records) // the map's builder reports unreadable records
 	for _, k := range kubernetes {
 		certs.AddHosts(c.Hosts, k.Routes)
-		maps.Copy(c.Secrets, k.Certificates)
+		for host, text := range k.Certificates {
+			c.Secrets.AddCertificate(host, text)
+		}
 	}
-	for _, d := range services.NetworkDefinitions(definitions) {
+	definitions := services.NetworkDefinitions(entries)
+	for _, d := range definitions {
 		certs.AddHosts(c.Hosts, d.Routes)
 	}
+	readSecrets(s.secrets, definitions, c.Secrets)
+
+	domains, err := s.readDomains()
+	if err != nil {
+		return c, err
+	}
+	ingressCAs, err := s.ingressCAs(domains)
+	if err != nil {
+		return c, err
+	}
+	c.IngressCA = ingressCAs[0]
 	c.Authority, err = s.ca.TLSAuthority()
 	return c, err
 }

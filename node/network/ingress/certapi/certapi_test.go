@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"muster/node/feature/featuretest"
-	"muster/node/netmap/exposed"
 	"muster/offers/registry"
 )
 
@@ -32,20 +31,5 @@ func TestKeysNeedRoleAndTrustedLabel(t *testing.T) {
 		if got, removed := s.mayHoldKeys("a"), s.mayHoldKeys("removed"); got != c.want || removed {
 			t.Errorf("%+v: got %t, and %t for a removed member", c, got, removed)
 		}
-	}
-}
-
-func TestWorkerGetsNoCertificateForIngressHost(t *testing.T) {
-	state, record := featuretest.NewLog().State, []byte(`{"routes":[{"host":"a.test"}]}`)
-	for _, op := range []*registry.Op{
-		{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: new("a"), Role: new("worker")}}},
-		registry.UpdateEntriesOp(&registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: record}),
-	} {
-		if err := state.Apply(op); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := WithoutExposedHosts(state, "a", []string{"a.test", "b.test"}); len(got) != 1 || got[0] != "b.test" {
-		t.Errorf("got %q", got)
 	}
 }

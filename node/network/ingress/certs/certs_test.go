@@ -31,13 +31,21 @@ func newAuthority(t *testing.T, secret string) *tlscert.CA {
 	return a
 }
 
+func newIngressCA(t *testing.T, parent *tlscert.CA) *tlscert.IngressCA {
+	a, err := parent.DeriveIngressCA([]string{"test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
 // newPair returns a certificate and its key from a CA other than the cluster's.
 func newPair(t *testing.T, host string) string {
 	key, err := newKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	der, err := newAuthority(t, "public").IssueForHost(key.Public(), host, time.Now())
+	der, err := newIngressCA(t, newAuthority(t, "public")).IssueForHost(key.Public(), host, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +60,9 @@ type testLeader struct {
 	*Store
 	t         *testing.T
 	hosts     map[string]route.CertificateSource
-	secrets   map[string]string
+	secrets   Secrets
+	nodeNames []string
+	upgrading bool
 	authority *tlscert.CA
 	removed   string // a node that is no longer a member
 	disabled  string // a member that is no longer an ingress node
@@ -67,15 +77,15 @@ func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *testLead
 		isMember := func(peer string) bool { return peer != l.removed }
 		isIngress := func(peer string) bool { return isMember(peer) && peer != l.disabled }
 		mayHold := func(peer string) bool { return isMember(peer) && peer != l.demoted }
-		return Cluster{Hosts: l.hosts, Secrets: l.secrets, Authority: l.authority, IsIngress: isIngress, MayHoldKeys: mayHold}, nil
+		return Cluster{
+			Hosts: l.hosts, Secrets: l.secrets, Authority: l.authority, IngressCA: newIngressCA(t, l.authority),
+			NodeNames: NewNodeNames(l.nodeNames), Upgrading: l.upgrading, IsIngress: isIngress, MayHoldKeys: mayHold,
+		}, nil
 	})
 	return l
 }
 
-func member(peer string) Member {
-	mayUse := func(host string) bool { return host != "leader.mesos" }
-	return Member{Peer: peer, Trusted: peer != "worker", MayUse: mayUse}
-}
+func member(peer string) Member { return Member{Peer: peer, Trusted: peer != "worker"} }
 
 func (l *testLeader) sync(peer string, r Request) Response {
 	l.t.Helper()
@@ -98,7 +108,7 @@ func TestClusterCertificatesAreSharedAndRenewed(t *testing.T) {
 		verified := func() *x509.Certificate {
 			t.Helper()
 			roots, leaf := x509.NewCertPool(), l.served("a", "x.a.test").Leaf
-			roots.AppendCertsFromPEM(l.authority.PEM())
+			roots.AppendCertsFromPEM(newIngressCA(t, l.authority).PEM())
 			if _, err := leaf.Verify(x509.VerifyOptions{DNSName: "x.a.test", Roots: roots}); err != nil {
 				t.Fatal(err)
 			}
@@ -132,7 +142,7 @@ func TestWorkerGetsAndUploadsNoPublicCertificate(t *testing.T) {
 	})
 	r := l.sync("worker", Request{Files: map[string]string{"b": newPair(t, "b.test")}, Directory: "ca", CanOrder: true})
 	if len(r.Bundle.PEM) != 2 || r.Bundle.PEM["cluster/a.test"] == "" || r.Bundle.PEM["cluster/b.test"] == "" {
-		t.Errorf("the worker got %d certificates, want only the cluster CA's for a.test and b.test", len(r.Bundle.PEM))
+		t.Errorf("the worker got %d certificates, want only the ingress CA's for a.test and b.test", len(r.Bundle.PEM))
 	}
 	if r.AccountKey != nil || !r.Restricted || l.served("b", "b.test").Source != route.ClusterCertificate {
 		t.Error("the worker got the account key or could upload a certificate")
@@ -150,7 +160,7 @@ func TestAccountKeyIsReplacedAfterRemovalAndRotation(t *testing.T) {
 		"removal": func(l *testLeader) { l.removed = "stolen" },
 		"demotion": func(l *testLeader) {
 			l.demoted = "stolen"
-			if _, err := l.Sync(t.Context(), Member{Peer: "stolen", MayUse: member("stolen").MayUse}, Request{}); err != nil {
+			if _, err := l.Sync(t.Context(), Member{Peer: "stolen"}, Request{}); err != nil {
 				t.Fatal(err)
 			}
 		},

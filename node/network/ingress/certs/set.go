@@ -24,12 +24,16 @@ import (
 // File is the name of the file in which an ingress node stores its certificate Bundle.
 const File = "certificates.json"
 
-// Bundle holds the certificates of an ingress node.
+// Bundle holds the certificates and password files of an ingress node.
 type Bundle struct {
 	Thumbprint string `json:"thumbprint,omitempty"` // thumbprint of the ACME account key; not secret
 	// PEM holds each certificate chain together with its private key. Map keys start with the certificate's source,
 	// such as "acme/".
 	PEM map[string]string `json:"pem,omitempty"`
+	// Passwords holds the htpasswd files of the routes, by the name of their secret.
+	Passwords map[string]string `json:"passwords,omitempty"`
+	// Failures explains the missing entries. Nodes do not store it.
+	Failures map[string]Failure `json:"failures,omitempty"`
 }
 
 // Certificate is a parsed certificate chain with its private key.
@@ -41,6 +45,7 @@ type Certificate struct {
 // Set is a collection of parsed certificates, indexed by host name. It is immutable, and the zero value is empty.
 type Set struct {
 	Thumbprint string
+	Passwords  map[string]string         // see Bundle
 	byName     map[string][]*Certificate // by DNS name, which may be a wildcard; most recently issued first
 }
 
@@ -67,10 +72,15 @@ func readBundle(dir string) (b Bundle, err error) {
 // parse converts a Bundle to a Set. It skips entries that cannot be parsed, and their hosts are later reported as
 // having no certificate.
 func (b Bundle) parse() *Set {
-	s := &Set{Thumbprint: b.Thumbprint, byName: map[string][]*Certificate{}}
+	s := &Set{Thumbprint: b.Thumbprint, Passwords: b.Passwords, byName: map[string][]*Certificate{}}
+	parsed := map[string]tls.Certificate{} // thousands of hosts may share the certificate of a secret
 	for key, text := range b.PEM {
-		pair, err := parsePair(text)
-		if err != nil {
+		pair, found := parsed[text]
+		if !found {
+			pair, _ = parsePair(text) // returns the zero value with an error
+			parsed[text] = pair
+		}
+		if pair.Leaf == nil {
 			continue
 		}
 		source, host, _ := strings.Cut(key, "/")
@@ -97,12 +107,17 @@ func parsePair(text string) (tls.Certificate, error) {
 // Select returns the certificate for a host, or nil if there is none. It prefers currently valid certificates. An
 // expired or not yet valid certificate is returned only as a last resort.
 func (s *Set) Select(host string, source route.CertificateSource) *Certificate {
-	sources := []route.CertificateSource{source}
-	if source == route.AutoCertificate || source == "" {
-		sources = []route.CertificateSource{route.FileCertificate, route.ACMECertificate, route.ClusterCertificate}
-	} else if source == route.SecretCertificate {
-		sources = append(sources, route.ClusterCertificate)
+	auto := []route.CertificateSource{route.FileCertificate, route.ACMECertificate, route.ClusterCertificate}
+	switch source {
+	case route.AutoCertificate, "":
+		return s.selectFrom(host, auto...)
+	case route.SecretCertificate: // the host's earlier certificate serves until the secret has arrived
+		return s.selectFrom(host, slices.Insert(auto, 0, source)...)
 	}
+	return s.selectFrom(host, source)
+}
+
+func (s *Set) selectFrom(host string, sources ...route.CertificateSource) *Certificate {
 	_, parent, _ := strings.Cut(host, ".")
 	candidates, now := slices.Concat(s.byName[host], s.byName["*."+parent]), time.Now()
 	var invalid *Certificate

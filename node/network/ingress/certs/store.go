@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -33,8 +32,6 @@ const (
 	clusterKeys  = "cluster/"  // prefix, followed by the host name
 )
 
-const maxIssuedPerSync = 100 // maximum certificates issued per request, to limit the size of a Raft write
-
 // Request is an ingress node's request to the leader.
 type Request struct {
 	Have      string            `json:"have,omitempty"`      // Response.Digest of the node's current bundle
@@ -50,7 +47,7 @@ type Request struct {
 type Response struct {
 	Digest     string  `json:"digest"`
 	Bundle     *Bundle `json:"bundle,omitempty"`     // nil if Digest equals Request.Have
-	Restricted bool    `json:"restricted,omitempty"` // the node's role allows only certificates of the cluster's CA
+	Restricted bool    `json:"restricted,omitempty"` // the node's role allows only certificates of the ingress CA
 	Order      string  `json:"order,omitempty"`      // a host for which the node should order a certificate now
 	AccountKey []byte  `json:"account_key,omitempty"`
 	Replaces   string  `json:"replaces,omitempty"` // ARI identifier of the certificate that Order renews
@@ -62,16 +59,18 @@ type Response struct {
 // Member is the ingress node that has sent a Request.
 type Member struct {
 	Peer    string
-	Trusted bool                   // whether the node may upload and receive file and ACME certificates
-	MayUse  func(host string) bool // reports whether the node may get a certificate for host from the cluster's CA
+	Trusted bool // whether the node may receive secrets, and upload and receive file and ACME certificates
 }
 
 // Cluster is the cluster state that the certificate store needs to handle a request.
 type Cluster struct {
 	entries   map[string][]byte                  // the content of the store; Sync sets it
 	Hosts     map[string]route.CertificateSource // all exposed hosts
-	Secrets   map[string]string                  // the certificates of Kubernetes Ingresses, by host
-	Authority *tlscert.CA
+	Secrets   Secrets
+	Authority *tlscert.CA // the cluster CA, which signs no host
+	IngressCA *tlscert.IngressCA
+	NodeNames NodeNames
+	Upgrading bool // nodes of 0.7.0 may still lead
 	IsIngress func(peer string) bool
 
 	MayHoldKeys func(peer string) bool // reports whether a peer is a member that may receive file and ACME certificates
@@ -119,7 +118,7 @@ func DeleteAll(s *registry.State) error {
 }
 
 // Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any
-// certificates that are due from the cluster's CA, and returns the certificates that the node should serve.
+// certificates that are due from the ingress CA, and returns the certificates that the node should serve.
 func (s *Store) Sync(ctx context.Context, from Member, r Request) (out Response, err error) {
 	err = s.table.Update(ctx, func(tx *feature.Tx[[]byte]) error {
 		out, err = s.exchange(ctx, tx, from, r)
@@ -144,14 +143,9 @@ func (s *Store) exchange(ctx context.Context, tx *feature.Tx[[]byte], from Membe
 	if err := tx.Commit(ctx); err != nil {
 		return Response{}, fmt.Errorf("store ingress certificates: %w", err)
 	}
-	bundle, err := bundleFor(from, c.entries)
+	bundle, err := c.bundleFor(from)
 	if err != nil {
 		return Response{}, err
-	}
-	if from.Trusted {
-		for host, text := range c.Secrets {
-			bundle.PEM[string(route.SecretCertificate)+"/"+host] = text
-		}
 	}
 	encoded, err := json.Marshal(bundle)
 	if err != nil {
@@ -172,17 +166,19 @@ func (s *Store) exchange(ctx context.Context, tx *feature.Tx[[]byte], from Membe
 	return out, nil
 }
 
-func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
-	b.PEM = map[string]string{}
-	for key, value := range entries {
-		host, fromCluster := strings.CutPrefix(key, clusterKeys)
+func (c Cluster) bundleFor(m Member) (b Bundle, err error) {
+	b = Bundle{PEM: map[string]string{}, Failures: c.issuanceFailures()}
+	for key, value := range c.entries {
 		public := strings.HasPrefix(key, fileKeys) || strings.HasPrefix(key, acmeKeys)
-		if fromCluster && m.MayUse(host) || public && m.Trusted {
+		if strings.HasPrefix(key, clusterKeys) || (public && m.Trusted) {
 			b.PEM[key] = string(value)
 		}
 	}
-	if usesACME(entries) { // otherwise the proxies pass challenges on to the services
-		b.Thumbprint, err = thumbprint(entries[accountKey])
+	if m.Trusted {
+		c.Secrets.addTo(&b)
+	}
+	if usesACME(c.entries) { // otherwise the proxies pass challenges on to the services
+		b.Thumbprint, err = thumbprint(c.entries[accountKey])
 	}
 	return b, err
 }
@@ -276,46 +272,11 @@ func (u *update) obsolete(key, peer string, files map[string]string) bool {
 		return owner == peer && files[name] == "" || !u.IsIngress(owner)
 	}
 	if host, ok := strings.CutPrefix(key, clusterKeys); ok {
-		return !usesClusterCA(u.Hosts[host])
+		return !u.mayIssue(host) && !u.isCurrent(host)
 	}
 	if strings.HasPrefix(key, acmeKeys) {
 		leaf := leafOf(u.entries[key])
 		return leaf == nil || u.now.After(leaf.NotAfter)
 	}
 	return false
-}
-
-func usesClusterCA(s route.CertificateSource) bool {
-	return s == route.AutoCertificate || s == route.ClusterCertificate || s == route.SecretCertificate
-}
-
-// issue has the cluster's CA sign certificates for the exposed hosts. It signs a certificate if the current one is
-// missing, due for renewal, postdated, or from a previous CA.
-func (u *update) issue() error {
-	issued := 0
-	for _, host := range slices.Sorted(maps.Keys(u.Hosts)) {
-		leaf := leafOf(u.entries[clusterKeys+host])
-		current := leaf != nil && u.Authority.IsIssuerOf(leaf) && !renewalDue(leaf, u.now) &&
-			!tlscert.IsPostdated(leaf, u.now)
-		if current || !usesClusterCA(u.Hosts[host]) {
-			continue
-		}
-		key, err := newKey()
-		if err != nil {
-			return err
-		}
-		der, err := u.Authority.IssueForHost(key.Public(), host, u.now)
-		if err != nil {
-			return fmt.Errorf("issue a certificate for %s: %w", host, err)
-		}
-		text, err := encodePair([][]byte{der}, key)
-		if err != nil {
-			return err
-		}
-		u.set(clusterKeys+host, []byte(text))
-		if issued++; issued == maxIssuedPerSync {
-			break
-		}
-	}
-	return nil
 }

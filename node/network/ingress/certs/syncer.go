@@ -36,6 +36,10 @@ type Config struct {
 	Map       func() (*netmap.Map, <-chan struct{})            // see network.LocalMap
 	Sync      func(context.Context, Request) (Response, error) // calls the leader's Store
 	Listening func() bool                                      // reports whether the proxy can respond to challenges
+
+	// AwaitChange returns the leader's revision of the secrets and the ingress CA. If that equals the given one, it
+	// waits some time for a change first. It may be nil.
+	AwaitChange func(ctx context.Context, revision string) (string, error)
 }
 
 // HostStatus describes the certificate that a host is served with.
@@ -55,6 +59,7 @@ type Syncer struct {
 
 	// Owned by Run.
 	hosts      map[string]route.CertificateSource
+	secrets    secretNames
 	request    Request // the next request to the leader; Files and Ordered are kept between requests
 	shared     Bundle  // the certificates last received from the leader
 	written    Bundle  // the certificates last written to disk
@@ -91,12 +96,14 @@ type orderResult struct {
 // Run synchronizes the certificates with the leader until ctx is done.
 func (s *Syncer) Run(ctx context.Context) {
 	s.restore()
-	var orders sync.WaitGroup
-	defer orders.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	results, timer, interval := make(chan orderResult, 1), time.NewTimer(0), minSyncInterval
 	defer timer.Stop()
 	renewals, querying := make(chan map[string]renewal, 1), false
 	syncNow := func() { interval = minSyncInterval; timer.Reset(0) }
+	leaderChanged := make(chan struct{}, 1)
+	startWatch := sync.OnceFunc(func() { background.Go(func() { s.watchLeader(ctx, leaderChanged) }) })
 	for {
 		m, changed := s.cfg.Map()
 		if hosts := hostsOf(m); !maps.Equal(hosts, s.hosts) {
@@ -104,10 +111,19 @@ func (s *Syncer) Run(ctx context.Context) {
 			s.hosts = hosts
 			syncNow()
 		}
+		if secrets := secretNamesOf(m); !secrets.equal(s.secrets) {
+			s.secrets = secrets
+			syncNow()
+		}
+		if s.cfg.AwaitChange != nil && len(s.hosts)+len(s.secrets.passwords) > 0 {
+			startWatch()
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
+		case <-leaderChanged:
+			timer.Reset(0)
 		case r := <-results:
 			s.finishOrder(r)
 			syncNow()
@@ -119,11 +135,11 @@ func (s *Syncer) Run(ctx context.Context) {
 			// A new leader does not know which hosts this node has deferred.
 			if response.Order != "" && !time.Now().Before(s.schedule.failures[response.Order].Retry) {
 				s.ordering = true
-				orders.Go(func() { results <- s.cfg.ACME.order(ctx, response) })
+				background.Go(func() { results <- s.cfg.ACME.order(ctx, response) })
 			}
 			if due := s.schedule.dueQueries(s.hosts, s.set); len(due) > 0 && s.cfg.ACME.Directory != "" && !querying {
 				querying = true
-				orders.Go(func() { renewals <- s.cfg.ACME.queryRenewals(ctx, due, s.log) })
+				background.Go(func() { renewals <- s.cfg.ACME.queryRenewals(ctx, due, s.log) })
 			}
 			if response.Bundle != nil {
 				interval = minSyncInterval
@@ -143,7 +159,8 @@ func (s *Syncer) restore() {
 	if err != nil {
 		s.log.Warn("replacing damaged ingress certificates", "err", err)
 	}
-	s.written, s.set, s.shared = b, b.parse(), Bundle{b.Thumbprint, map[string]string{}}
+	s.written, s.set = b, b.parse()
+	s.shared = Bundle{Thumbprint: b.Thumbprint, PEM: map[string]string{}, Passwords: b.Passwords}
 	for key, text := range b.PEM {
 		if name, ok := strings.CutPrefix(key, localFileKeys); ok {
 			s.request.Files[name] = text
@@ -200,6 +217,7 @@ func (s *Syncer) sync(ctx context.Context) Response {
 	} else {
 		s.request.Have, s.request.Ordered, s.restricted = response.Digest, map[string]string{}, response.Restricted
 		if response.Bundle != nil {
+			response.Bundle.keepPrevious(s.shared)
 			s.shared = *response.Bundle
 		}
 	}
@@ -213,12 +231,13 @@ func (s *Syncer) sync(ctx context.Context) Response {
 // write saves the certificates for the proxy to load. It includes this node's own certificate files directly, so that
 // they are served even without a leader.
 func (s *Syncer) write() error {
-	b := Bundle{s.shared.Thumbprint, map[string]string{}}
+	b := Bundle{Thumbprint: s.shared.Thumbprint, PEM: map[string]string{}, Passwords: s.shared.Passwords}
 	maps.Copy(b.PEM, s.shared.PEM)
 	for name, text := range s.request.Files {
 		b.PEM[localFileKeys+name] = text
 	}
-	if b.Thumbprint == s.written.Thumbprint && maps.Equal(b.PEM, s.written.PEM) {
+	sameFiles := maps.Equal(b.PEM, s.written.PEM) && maps.Equal(b.Passwords, s.written.Passwords)
+	if sameFiles && b.Thumbprint == s.written.Thumbprint {
 		return nil
 	}
 	data, err := json.Marshal(b)
@@ -235,6 +254,7 @@ func (s *Syncer) updateStatus(errs []error) {
 	if s.restricted && s.cfg.ACME.Directory != "" {
 		errs = append(errs, errors.New("a worker cannot use ACME: use the node role any, voter or gateway"))
 	}
+	errs = append(errs, s.passwordProblems()...)
 	var status []HostStatus
 	for _, host := range slices.Sorted(maps.Keys(s.hosts)) {
 		h, c := HostStatus{Host: host}, s.set.Select(host, s.hosts[host])
@@ -261,6 +281,10 @@ func (s *Syncer) updateStatus(errs []error) {
 // hostProblem returns an error that describes what is wrong with a host's certificate, or nil if nothing is.
 func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	source, now := s.hosts[host], time.Now()
+	if source == route.SecretCertificate {
+		return s.secretProblem(host, c, now)
+	}
+	refusal := s.shared.Failures[clusterKeys+host].Reason
 	settled := c != nil && c.Source != route.ClusterCertificate && !renewalDue(c.Leaf, now) &&
 		!s.schedule.renewals[host].isDueFor(c.Leaf)
 	switch failure := s.schedule.failures[host]; {
@@ -271,9 +295,10 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 		return fmt.Errorf("%s has no certificate: no file in ingress_cert_dir matches it", host)
 	case c == nil && source == route.ACMECertificate && s.cfg.ACME.Directory == "":
 		return fmt.Errorf("%s has no certificate: set acme_email or acme_directory on an ingress node", host)
-	case c != nil && source == route.SecretCertificate && c.Source != source:
-		return fmt.Errorf("%s has a certificate of the cluster's CA: that of its Kubernetes Secret is not valid now, "+
-			"or this node is a worker", host)
+	case c == nil && refusal != "" && (source == route.ClusterCertificate || s.shared.Thumbprint == ""):
+		return fmt.Errorf("%s has no certificate: %s", host, refusal)
+	case c == nil && refusal != "":
+		return fmt.Errorf("%s has no certificate from the ACME CA yet, and %s", host, refusal)
 	case c == nil:
 		return fmt.Errorf("%s has no certificate yet", host)
 	}

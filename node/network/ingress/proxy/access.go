@@ -33,11 +33,10 @@ func (p *Proxy) authenticate(x *exchange) bool {
 	if x.route.Login != "" {
 		return p.requireSession(x)
 	}
-	if x.route.PasswordSecret == "" {
-		return true
+	if x.route.PasswordSecret != "" {
+		return p.passwords.authenticate(x)
 	}
-	errorPage(x, http.StatusServiceUnavailable, "The ingress cannot check your credentials.")
-	return false
+	return true
 }
 
 // evadesProtection reports whether a path has matched a route only because of its spelling, while a backend could take

@@ -59,6 +59,7 @@ func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 		set, err := certs.Load(p.cfg.Dir)
 		if err == nil {
 			p.certificates.Store(set)
+			p.passwords.load(set.Passwords)
 		}
 		return err
 	}

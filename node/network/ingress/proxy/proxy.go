@@ -69,6 +69,7 @@ type Proxy struct {
 	logins       atomic.Pointer[loginState]
 	selfSigned   func() (*tls.Certificate, error)
 	limiters     rateLimiters
+	passwords    *passwords
 
 	server     *http.Server
 	parking    *parkingLot
@@ -96,6 +97,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	}
 	p.accessLog = accesslog.NewWriter(accesslog.Dir(cfg.Dir), logger)
 	p.counter = newRequestCounter()
+	p.passwords = newPasswords()
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
 	p.logins.Store(newLoginState(login.State{}))
