@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/services"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -157,7 +158,8 @@ func (s *step) serviceActions(sv *Service, mark string) (actions []Action) {
 	switch s.Verb {
 	case deploy:
 		hasExited := mark != "" && mark == firstExit(sv)
-		if hasExited || (isMissing && s.Definition == nil) {
+		isRejected := sv.Verdict.Failed() && sv.Verdict.Kind == services.FailureErrors // it gets another attempt
+		if hasExited || ((isMissing || isRejected) && s.Definition == nil) {
 			actions = append(actions, StartMissing{ID: s.ID, Exited: hasExited})
 		}
 	case start:
