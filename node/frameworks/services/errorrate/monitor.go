@@ -209,6 +209,9 @@ func (m *Monitor) isSequentiallyWorse() bool {
 	if m.oldVersionServes() || m.history.endsWithRate(newer.rate()/minFactor) {
 		return false
 	}
+	if both := m.comparison.concurrent; both.newer.Requests > 0 && both.newer.Errors == 0 {
+		return false // the new version worked for as long as the old one served
+	}
 	return evidenceOf(older, newer).isSufficient() && isClearlyHigher(newer.rate(), older.rate())
 }
 

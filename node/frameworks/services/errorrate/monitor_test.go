@@ -62,6 +62,7 @@ func TestCompare(t *testing.T) {
 		"replaced, a fifth fails": {Worse, false, []phase{before, {5, none, none}, {65, none, fifth}}},
 		"replaced, few errors": {Suspicious, false, []phase{before, {25, none, Counts{4, 1}}, {35, none, none},
 			{20, none, Counts{4, 1}}}},
+		"replaced after clean requests": {Suspicious, false, []phase{before, {3, clean, Counts{1, 0}}, {99, none, fifth}}},
 		"replaced, briefly":             {Suspicious, false, []phase{before, {40, none, fifth}}},
 		"replaced, outage of 90 s":      {Suspicious, false, []phase{before, {90, none, all}}},
 		"replaced, everything fails":    {Worse, false, []phase{before, {105, none, all}}},
