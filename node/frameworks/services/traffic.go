@@ -18,7 +18,7 @@ const (
 	warmUpTime = 3 * time.Second
 	// maxSuspicionTime limits how long suspicious traffic delays an update.
 	maxSuspicionTime = 2 * time.Minute
-	// rejectionUndoDelay precedes the automatic rollback of a rejected version, so that a waiting command reads the cause.
+	// rejectionUndoDelay lets a waiting command read the cause before an automatic rollback erases it.
 	rejectionUndoDelay = 3 * time.Second
 )
 
@@ -158,7 +158,9 @@ func (sv *Service) monitorOf(route string) *errorrate.Monitor {
 		return nil
 	}
 	if sv.traffic.monitors[route] == nil {
-		maps.DeleteFunc(sv.traffic.monitors, func(address string, _ *errorrate.Monitor) bool { return !isJudged(address) })
+		maps.DeleteFunc(sv.traffic.monitors, func(address string, _ *errorrate.Monitor) bool {
+			return !isJudged(address)
+		})
 		setKey(&sv.traffic.monitors, route, &errorrate.Monitor{})
 	}
 	return sv.traffic.monitors[route]

@@ -26,7 +26,8 @@ type trafficWorld struct {
 
 // newTrafficWorld deploys the service with its route, and serves a minute of clean traffic.
 func newTrafficWorld(t *testing.T, fields, routeFields string) *trafficWorld {
-	w := &trafficWorld{trialWorld: newTrialWorld(t, fields+","+fmt.Sprintf(shopRoute, routeFields)), startTime: time.Second}
+	w := &trafficWorld{trialWorld: newTrialWorld(t, fields+","+fmt.Sprintf(shopRoute, routeFields))}
+	w.startTime = time.Second
 	w.failIn("", 0)
 	w.serve(60)
 	return w
@@ -263,7 +264,8 @@ func TestHarmlessTrafficDoesNotDelayAnUpdate(t *testing.T) {
 		ignored.failIn("v2", 5)
 		warming := newTrafficWorld(t, fields, "")
 		warming.errors = func(i *Instance) int {
-			return 10 * compareBool(warming.now.Sub(i.Started) <= 2*time.Second || i.Phase() == instance.Stopping, false)
+			warmsUp := warming.now.Sub(i.Started) <= 2*time.Second
+			return 10 * compareBool(warmsUp || i.Phase() == instance.Stopping, false)
 		}
 		for name, w := range map[string]*trafficWorld{"clean": clean, "ignored": ignored, "warming": warming} {
 			w.playLines(trialUpdate)

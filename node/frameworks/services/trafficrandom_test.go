@@ -127,7 +127,8 @@ func (s *seededTraffic) serveSecond(second int) {
 	}
 
 	for n := 0; n < requests+noise && len(serving) > 0; n++ {
-		client, route, node := 0, 0, s.random.IntN(len(s.delays))
+		var client, route int
+		node := s.random.IntN(len(s.delays))
 		if n < requests {
 			client = s.random.IntN(20 + max(second, 0)) // new clients keep arriving
 			route = compareBool(s.badRate == 0 && client%3 == 0, false)
@@ -136,7 +137,9 @@ func (s *seededTraffic) serveSecond(second int) {
 
 		arrival := second + s.delays[node]
 		report := s.reports[arrival]
-		at := slices.IndexFunc(report, func(c TaskTraffic) bool { return c.Task == i.Task && c.Route == seededRoutes[route] })
+		at := slices.IndexFunc(report, func(c TaskTraffic) bool {
+			return c.Task == i.Task && c.Route == seededRoutes[route]
+		})
 		if at < 0 {
 			at = len(report)
 			report = append(report, TaskTraffic{Service: "/web", Task: i.Task, Route: seededRoutes[route]})

@@ -22,8 +22,8 @@ const (
 	// changeThreshold is the changeEvidence from which errors do not count as steady.
 	changeThreshold = 6
 
-	// steadyTime is how long errors must be steady if they could have another cause than the version. outageTime applies
-	// instead if they exceed outageRate, as in an outage of a dependency.
+	// steadyTime is how long errors must be steady if they could have another cause than the version. outageTime
+	// applies instead if they exceed outageRate, as in an outage of a dependency.
 	steadyTime = time.Minute
 	outageTime = 100 * time.Second
 	outageRate = 0.5

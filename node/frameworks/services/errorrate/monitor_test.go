@@ -35,7 +35,9 @@ func play(m *Monitor, sticky bool, phases ...phase) (result Result) {
 
 func TestCompare(t *testing.T) {
 	var none Counts
-	clean, fifth, all := Counts{100, 0}, Counts{100, 20}, Counts{100, 100}
+	clean := Counts{100, 0}
+	fifth := Counts{100, 20}
+	all := Counts{100, 100}
 	before := phase{60, clean, none}
 	for name, c := range map[string]struct {
 		want   State
@@ -62,7 +64,8 @@ func TestCompare(t *testing.T) {
 		"replaced, a fifth fails": {Worse, false, []phase{before, {5, none, none}, {65, none, fifth}}},
 		"replaced, few errors": {Suspicious, false, []phase{before, {25, none, Counts{4, 1}}, {35, none, none},
 			{20, none, Counts{4, 1}}}},
-		"replaced after clean requests": {Suspicious, false, []phase{before, {3, clean, Counts{1, 0}}, {99, none, fifth}}},
+		"replaced, overlap was clean": {Suspicious, false, []phase{before, {3, clean, Counts{1, 0}},
+			{99, none, fifth}}},
 		"replaced, briefly":             {Suspicious, false, []phase{before, {40, none, fifth}}},
 		"replaced, outage of 90 s":      {Suspicious, false, []phase{before, {90, none, all}}},
 		"replaced, everything fails":    {Worse, false, []phase{before, {105, none, all}}},
