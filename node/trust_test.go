@@ -91,9 +91,10 @@ func TestStolenCredentials(t *testing.T) {
 		"a gateway's keys": confined(registry.RoleGateway),
 		"the keys of a gateway with `ingress=true`": func(t *testing.T) {
 			const syncCertificates = "POST /muster/v1/ingress-certificates {}"
+			const reportRequests = "POST /muster/v1/ingress-requests {}"
 			s := c.joinAttacker(registry.RoleGateway)
 			at := s.endpoint(c.mesh.ID(), peers.HTTPProtocol)
-			only(t, at, http.Header{}, "", syncCertificates)
+			only(t, at, http.Header{}, "", syncCertificates, reportRequests)
 			if err := s.Publish(directory.Record{Name: "ingress", Labels: map[string]string{peers.IngressLabel: "yes"}}); err != nil {
 				t.Fatal(err)
 			}
@@ -101,9 +102,10 @@ func TestStolenCredentials(t *testing.T) {
 				d, _ := c.mesh.Directory().Node(s.ID())
 				return d.Labels[peers.IngressLabel] != ""
 			})
-			only(t, at, http.Header{}, "", syncCertificates)
+			only(t, at, http.Header{}, "", syncCertificates, reportRequests)
 			c.asAdmin("PATCH " + membership.MembersPath + "/" + string(s.ID()) + ` {"labels":{"ingress":"true"}}`)
 			only(t, at, http.Header{}, syncCertificates, readCAKey)
+			only(t, at, http.Header{}, reportRequests)
 			if c.admin.CheckRunsTasks(string(s.ID())) == nil {
 				t.Error("the gateway may run tasks")
 			}

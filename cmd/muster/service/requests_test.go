@@ -16,8 +16,8 @@ func TestRequestsArePrintedAsTableAndCharts(t *testing.T) {
 		History: []traffic.Point{{PerSecond: 0.1}, {}, {PerSecond: 70, Stats: stats}},
 	})
 	const want = `
-ROUTE          VERSION  NOW     LAST HOUR  4XX    5XX    P50   P95   P99
-shop.test/api  2        0.25/s  5000       <0.1%  20.0%  <1ms  42ms  1.5s
+ROUTE           VERSION   NOW      LAST HOUR   4XX     5XX     P50    P95    P99
+shop.test/api   2         0.25/s   5000        <0.1%   20.0%   <1ms   42ms   1.5s
 
 requests  ▂▁█  3m, peak 70/s
 5xx       ▁▁█  3m, peak 14/s

@@ -88,7 +88,8 @@ func TestPrometheusScrapesOnlyItsTeam_Long(t *testing.T) {
 			"healthChecks": []e2e.Object{{"protocol": "HTTP", "intervalSeconds": 0.5, "maxConsecutiveFailures": 0}},
 		}))
 	}
-	credentials := fmt.Sprintf("tls_config: {ca_file: %q}, basic_auth: {username: shop-metrics, password: %q}", caFile, token)
+	credentials := fmt.Sprintf("tls_config: {ca_file: %q}, basic_auth: {username: shop-metrics, password: %q}",
+		caFile, token)
 	query := startPrometheus(t, admin, fmt.Sprintf(teamConfig, credentials, ingress.Address+":5050"))
 
 	for _, host := range []string{"bank.test", "shop.test"} {

@@ -162,8 +162,8 @@ func (c *collector) record(
 }
 
 // restore adds the requests that a node has reported to earlier leaders. It requires c.mu.
-func (c *collector) restore(now time.Time, entries []traffic.Entry, skew time.Duration, states map[string]serviceState) {
-	for _, e := range entries {
+func (c *collector) restore(now time.Time, hour []traffic.Entry, skew time.Duration, states map[string]serviceState) {
+	for _, e := range hour {
 		if e.Version >= 0 && states[e.Service].hasRoute(e.Route) {
 			e.Start = e.Start.Add(skew.Round(time.Minute)) // an entry covers a whole minute
 			c.history.Restore(now, e)

@@ -32,6 +32,9 @@ var errNoMap = feature.Errorf(http.StatusServiceUnavailable,
 
 // serveTargets serves TargetsPath. It lists each TCP port of each instance.
 func (f *Feature) serveTargets(c *collector, w http.ResponseWriter, r *http.Request) error {
+	if r.URL.RawQuery != "" {
+		return feature.Errorf(http.StatusBadRequest, "there are no parameters: select targets with relabel_configs")
+	}
 	m := f.cfg.Map()
 	if m.Scope != nil || len(m.Nodes)+len(m.Services) == 0 { // an empty list would make Prometheus drop its targets
 		return errNoMap

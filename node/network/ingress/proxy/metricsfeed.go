@@ -31,15 +31,15 @@ type feedMessage struct {
 	Draining bool `json:"draining,omitempty"`
 }
 
-// metricsFeed sends each count to the daemon once, and keeps a backlog while no daemon is connected. Its run method owns it.
+// metricsFeed sends each count to the daemon once, and keeps a backlog while no daemon is connected.
 type metricsFeed struct {
 	counter *requestCounter
 	backlog traffic.Backlog
 	daemon  net.Conn // nil unless a daemon has connected
 }
 
-// startMetricsFeed takes over MetricsSocket. It releases the socket when running is done, and sends the last counts when
-// serving is done. After a failure, the proxy works without metrics.
+// startMetricsFeed takes over MetricsSocket. It releases the socket when running is done, and sends the last counts
+// when serving is done. After a failure, the proxy works without metrics.
 func (p *Proxy) startMetricsFeed(running, serving context.Context) {
 	listener, err := listenForDaemon(p.cfg.Dir)
 	if err != nil {
@@ -139,8 +139,8 @@ func (f *metricsFeed) disconnect() {
 	}
 }
 
-// ReadMetrics passes the request counts of the proxy that uses dir, and of its successors, to receive until ctx is done.
-// It runs in the daemon. While one proxy replaces another, it calls receive concurrently.
+// ReadMetrics passes the request counts of the proxy that uses dir, and of its successors, to receive until ctx is
+// done. It runs in the daemon. While one proxy replaces another, it calls receive concurrently.
 func ReadMetrics(ctx context.Context, dir string, receive func([]traffic.Batch)) {
 	var readers sync.WaitGroup
 	defer readers.Wait()

@@ -106,7 +106,7 @@ func inLastHour(now time.Time, minute int64) bool {
 	return minute > minuteOf(now)-Minutes && minute <= minuteOf(now)
 }
 
-// Prune deletes old minutes, and the series for which drop returns true. An idle series has no request in the last hour.
+// Prune deletes old minutes, and the series for which drop returns true. Idle means no request for an hour.
 func (h *History) Prune(now time.Time, drop func(key Key, idle bool) bool) {
 	for id, all := range h.services {
 		maps.DeleteFunc(all, func(key Key, s *series) bool {
