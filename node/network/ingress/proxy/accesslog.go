@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -42,7 +41,10 @@ func (p *Proxy) logAccess(x *exchange) {
 	entry := accesslog.Entry{
 		Client: x.from.hops[0], Method: r.Method, Scheme: x.from.scheme, Host: hostName(r.Host),
 		Path: r.URL.EscapedPath(), Protocol: r.Proto, User: x.user, UserAgent: r.UserAgent(),
-		Status: cmp.Or(x.status, statusClientClosed), Bytes: x.bytes, Duration: time.Since(x.began),
+		Status: x.status, Bytes: x.bytes, Duration: time.Since(x.began),
+	}
+	if x.wasCanceled() {
+		entry.Status = statusClientClosed
 	}
 	if x.backend != nil {
 		entry.Task = x.backend.task

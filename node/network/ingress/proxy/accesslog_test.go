@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -38,6 +39,27 @@ func TestAccessLogHasNoSecretsAndCanBeTurnedOff(t *testing.T) {
 	page, err := accesslog.Read(accesslog.Dir(dir), "/shop/web", logsource.Selection{}, nil)
 	want := regexp.MustCompile(`^\S+ 192\.0\.2\.1 GET http://shop\.test/a%2Fb%0A; \S+ status=503 bytes=\d+ \S+ms$`)
 	if got := strings.Join(page.Lines, "\n"); err != nil || !want.MatchString(got) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestAccessLogShowsThatClientLeft(t *testing.T) {
+	dir := t.TempDir()
+	p := New(Config{Dir: dir}, nil, slog.New(slog.DiscardHandler))
+	m := &netmap.Map{Self: "self", Services: map[string]*netmap.Service{
+		"web": {ID: "/shop/web", Routes: []netmap.Route{{Host: "shop.test"}}},
+	}}
+	p.accessLog.Update(m)
+	p.table.Store(newTable(m, p.table.Load()))
+
+	stop := p.startAccessLog()
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	p.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "http://shop.test/", nil))
+	stop()
+
+	page, err := accesslog.Read(accesslog.Dir(dir), "/shop/web", logsource.Selection{}, nil)
+	if got := strings.Join(page.Lines, "\n"); err != nil || !strings.Contains(got, "status=499") {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -41,6 +41,9 @@ func (x *exchange) setStatus(status int) {
 	x.canceled = x.request.Context().Err() != nil
 }
 
+// wasCanceled reports whether the client left before the response. The status is then that of an error page, or 0.
+func (x *exchange) wasCanceled() bool { return x.status == 0 || x.canceled }
+
 // Write implements http.ResponseWriter.
 func (x *exchange) Write(p []byte) (int, error) {
 	if x.status == 0 {

@@ -34,7 +34,7 @@ func (c *requestCounter) count(x *exchange) {
 		key.task = x.backend.task
 	}
 	class, answered := traffic.ClassOf(x.status), x.answered
-	if x.status == 0 || x.canceled {
+	if x.wasCanceled() {
 		class, answered = traffic.Canceled, time.Now()
 	}
 
