@@ -69,7 +69,8 @@ func TestCertificateIsReadAsPeopleSaveIt(t *testing.T) {
 	middle := issue(ca("middle"), nil, root)
 	leaf := issue(forHosts("a.test"), nil, middle)
 	earlier := issue(x509.Certificate{NotAfter: now}, leaf.key, middle)
-	r, m, l, k := root.certificatePEM(), middle.certificatePEM(), leaf.certificatePEM(), leaf.keyPEM()
+	r, m := root.certificatePEM(), middle.certificatePEM()
+	l, k := leaf.certificatePEM(), leaf.keyPEM()
 
 	want := l + m + r + k
 	for name, file := range map[string]string{
