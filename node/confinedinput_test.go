@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"muster/node/peers"
 	"muster/node/users/audit"
 	"muster/offers/registry"
+	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
@@ -45,23 +47,28 @@ func (s *attacker) certifiedNames(names string) string {
 	return strings.Join(issued.DNSNames, " ")
 }
 
-func TestWorkerNeedsLabelToCertifyExposedHosts(t *testing.T) {
+// The ingress CA does not sign for the names of nodes, so a worker must not be able to add a route's host to them.
+func TestWorkerTakesOnlyApprovedNamesFromTheIngress(t *testing.T) {
 	p := startSecuredCluster(t, nil)
 	s := p.joinAttacker(registry.RoleWorker)
-	if got := p.sendAsAdmin(`POST /v2/apps {"id":"/bank","cmd":"x","instances":0,"labels":{"host":"till"},
-		"portDefinitions":[{"name":"web"}],"expose":[{"host":"bank.test","port":"web"},
-		{"host":"stolen-worker.test","port":"web"},{"host":"*.apps.test","port":"web"}]}`); got.status/100 != 2 {
-		t.Fatal(got)
+	p.sendAsAdmin("PATCH " + membership.MembersPath + "/" + string(s.ID()) +
+		` {"labels":{"tls-name":"till","tls-domain":"apps.test"}}`)
+	record := directory.Record{Name: "worker", Labels: map[string]string{peers.HostLabel: "bank.test"}}
+	if err := s.Publish(record); err != nil {
+		t.Fatal(err)
 	}
-	p.sendAsAdmin("PATCH " + membership.MembersPath + "/" + string(s.ID()) + ` {"labels":{"tls-name":"till",
-		"tls-name.2":"bank.test","tls-name.3":"pay.apps.test","tls-domain":"apps.test","tls-domain.2":"test"}}`)
+	eventually(t, "the leader to see the host name", func() bool {
+		d, _ := p.mesh.Directory().Node(s.ID())
+		return d.Labels[peers.HostLabel] == "bank.test"
+	})
+
 	const own = "till stolen-worker.apps.test"
 	if got := s.certifiedNames("BANK.test pay.apps.test *.apps.test stolen-worker.test " + own); got != own {
 		t.Errorf("the certificate is valid for %q, want %q", got, own)
 	}
-	p.sendAsAdmin("PATCH " + membership.MembersPath + "/" + string(s.ID()) + ` {"labels":{"ingress":"true"}}`)
-	if got := s.certifiedNames("bank.test"); got != "bank.test" {
-		t.Errorf("with the label, the certificate is valid for %q", got)
+	got := p.admin.APINames()
+	if slices.Contains(got, "bank.test") || !slices.Contains(got, "stolen-worker.apps.test") {
+		t.Errorf("the names of the nodes are %q", got)
 	}
 }
 
