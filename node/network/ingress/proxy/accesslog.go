@@ -45,6 +45,7 @@ func (p *Proxy) logAccess(x *exchange) {
 	}
 	if x.wasCanceled() {
 		entry.Status = statusClientClosed
+		entry.Bytes = 0 // the error page was not sent
 	}
 	if x.backend != nil {
 		entry.Task = x.backend.task

@@ -59,7 +59,7 @@ func TestAccessLogShowsThatClientLeft(t *testing.T) {
 	stop()
 
 	page, err := accesslog.Read(accesslog.Dir(dir), "/shop/web", logsource.Selection{}, nil)
-	if got := strings.Join(page.Lines, "\n"); err != nil || !strings.Contains(got, "status=499") {
+	if got := strings.Join(page.Lines, "\n"); err != nil || !strings.Contains(got, "status=499 bytes=0 ") {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
