@@ -78,7 +78,7 @@ func TestReleaseThatFailsRequestsIsUndone_Long(t *testing.T) {
 
 	out, err := ann.Try(up("3")...)
 	out = fmt.Sprint(out, err)
-	for _, want := range []string{"requests to shop.test with 5xx, and version 1 answered", "Release 2 is undone"} {
+	for _, want := range []string{"requests to shop.test with 5xx, and the old one", "Release 2 is undone"} {
 		if err == nil || !strings.Contains(out, want) {
 			t.Errorf("up did not fail with %q: %s", want, out)
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -158,7 +157,7 @@ func (s *step) serviceActions(sv *Service, mark string) (actions []Action) {
 	switch s.Verb {
 	case deploy:
 		hasExited := mark != "" && mark == firstExit(sv)
-		isRejected := sv.Verdict.Failed() && sv.Verdict.Kind == services.FailureErrors // it gets another attempt
+		isRejected := sv.Verdict.Rejected() // it gets another attempt
 		if hasExited || ((isMissing || isRejected) && s.Definition == nil) {
 			actions = append(actions, StartMissing{ID: s.ID, Exited: hasExited})
 		}

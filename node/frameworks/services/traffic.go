@@ -34,13 +34,13 @@ type TaskTraffic struct {
 
 // serviceTraffic holds a service's recent requests. It is not stored, so a new leader starts to count again.
 type serviceTraffic struct {
-	monitors  map[string]*errorrate.Monitor // by route
-	oldConfig string                        // of the instance that has last served as the old version
+	monitors map[string]*errorrate.Monitor // by route
 }
 
 // trialTraffic is the state of one attempt to compare a configuration with its predecessor. It is not stored.
 type trialTraffic struct {
 	firstRequests  map[string]time.Time // by task ID
+	failedTask     string               // the last one that had errors
 	suspectedSince time.Time            // the first suspicion, or zero
 	suspectedUntil time.Time            // when the current suspicion expires unless further requests renew it
 }
@@ -53,7 +53,7 @@ type rejection struct {
 
 // RecordTraffic accepts the requests since the previous call. Call it about once a second while there is traffic.
 func (s *Scheduler) RecordTraffic(now time.Time, counts []TaskTraffic) {
-	onTrial := map[string]string{} // a task with errors, or "", by service
+	onTrial := map[string]bool{} // by service
 	pods := podIndex{}
 	for _, c := range counts {
 		sv := s.services[c.Service]
@@ -67,15 +67,14 @@ func (s *Scheduler) RecordTraffic(now time.Time, counts []TaskTraffic) {
 		if i == nil || !sv.countRequests(now, i, c) {
 			continue
 		}
-		task := onTrial[sv.id]
 		if c.ServerErrors > 0 {
-			task = max(task, i.TaskIDs()[0])
+			sv.trial.traffic.failedTask = i.TaskIDs()[0]
 		}
-		onTrial[sv.id] = task
+		onTrial[sv.id] = true
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(onTrial)) {
-		s.judgeTraffic(now, s.services[id], onTrial[id])
+		s.judgeTraffic(now, s.services[id])
 	}
 	if len(onTrial) > 0 && len(s.changed) > 0 {
 		s.Tick(now)
@@ -111,7 +110,6 @@ func (sv *Service) countRequests(now time.Time, i *Instance, c TaskTraffic) bool
 	if !compares || i.Config != t.Config {
 		if !i.Unproven { // a version that has never worked is no standard
 			m.AddOld(now, counts)
-			sv.traffic.oldConfig = i.Config
 		}
 		return false
 	}
@@ -166,8 +164,8 @@ func (sv *Service) monitorOf(route string) *errorrate.Monitor {
 	return sv.traffic.monitors[route]
 }
 
-// judgeTraffic rejects or suspects the configuration on trial, or ends a suspicion. task has had errors, or is "".
-func (s *Scheduler) judgeTraffic(now time.Time, sv *Service, task string) {
+// judgeTraffic rejects or suspects the configuration on trial, or ends a suspicion.
+func (s *Scheduler) judgeTraffic(now time.Time, sv *Service) {
 	if sv.isRejected() {
 		return
 	}
@@ -180,7 +178,7 @@ func (s *Scheduler) judgeTraffic(now time.Time, sv *Service, task string) {
 		}
 		result := m.Compare(now, e.Sticky)
 		if result.State == errorrate.Worse {
-			s.reject(now, sv, &rejection{Cause: sv.describeErrors(e.Address(), result), Task: task})
+			s.reject(now, sv, &rejection{Cause: describeErrors(e.Address(), result), Task: sv.trial.traffic.failedTask})
 			return
 		}
 		suspicious = suspicious || result.State == errorrate.Suspicious
@@ -188,15 +186,11 @@ func (s *Scheduler) judgeTraffic(now time.Time, sv *Service, task string) {
 	sv.updateSuspicion(now, suspicious)
 }
 
-func (sv *Service) describeErrors(route string, r errorrate.Result) string {
-	predecessor := "its predecessor"
-	for n, a := range sv.versions {
-		if a.VersionInfo.LastConfigChange == sv.traffic.oldConfig {
-			predecessor = fmt.Sprintf("version %d", sv.marks[n].Number)
-		}
-	}
-	cause := fmt.Sprintf("version %d answered %d of %d requests to %s with 5xx, and %s answered %d of %d",
-		sv.versionNumber(), r.New.Errors, r.New.Requests, route, predecessor, r.Old.Errors, r.Old.Requests)
+// describeErrors names no version numbers. Scaling and rollbacks give a configuration several, and a Compose project's
+// releases have their own.
+func describeErrors(route string, r errorrate.Result) string {
+	cause := fmt.Sprintf("the new version answered %d of %d requests to %s with 5xx, and the old one %d of %d",
+		r.New.Errors, r.New.Requests, route, r.Old.Errors, r.Old.Requests)
 	if r.Sequential {
 		cause += " in its last minute"
 	}

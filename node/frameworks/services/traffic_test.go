@@ -137,13 +137,13 @@ func TestErrorsFailAnUpdate(t *testing.T) {
 			w.failIn("v2", 2)
 			w.playLines(trialUpdate)
 			w.serve(80)
-			w.wantVerdict(VerdictFailed, "requests to shop.test with 5xx, and version 1 answered 0 of")
+			w.wantVerdict(VerdictFailed, "requests to shop.test with 5xx, and the old one 0 of")
 
 			w.failOver()
 			w.failIn("", 0)
 			launches := w.launches
 			w.serve(200)
-			w.wantVerdict(VerdictFailed, "version 2 answered")
+			w.wantVerdict(VerdictFailed, "the new version answered")
 			w.wantRunning(c.running)
 			w.expectHistory("2:false 1:true")
 			if w.launches != launches || w.verdict().Kind != FailureErrors {
@@ -160,6 +160,21 @@ func TestErrorsFailAnUpdate(t *testing.T) {
 	}
 }
 
+func TestRejectionNamesTaskWithErrors(t *testing.T) {
+	w := newTrafficWorld(t, `"instances":1`, "")
+	w.playLines(trialUpdate)
+	for range 60 { // a report without errors finishes each interval
+		serving := w.step()
+		w.failIn("", 0)
+		w.report(serving)
+		w.failIn("v2", 4)
+		w.report(serving)
+	}
+	if v := w.verdict(); !v.Rejected() || v.Task == "" {
+		t.Errorf("got the verdict %+v, want a rejection with a task", v)
+	}
+}
+
 func TestRejectedVersionIsComparedAgain(t *testing.T) {
 	for _, fields := range []string{oneReplaced, oneAtATime} {
 		for _, command := range []string{"v2", "v3"} {
@@ -172,7 +187,7 @@ func TestRejectedVersionIsComparedAgain(t *testing.T) {
 			w.playLines(`change /web force :: {"cmd":"` + command + `"}`)
 			w.wantVerdict(VerdictPending, "")
 			w.serveUntilVerdict()
-			w.wantVerdict(VerdictFailed, "version 1 answered 0 of")
+			w.wantVerdict(VerdictFailed, "the old one 0 of")
 		}
 	}
 }

@@ -74,6 +74,9 @@ const (
 // Failed reports whether the deployment has failed. v may be nil.
 func (v *Verdict) Failed() bool { return v != nil && v.State == VerdictFailed }
 
+// Rejected reports whether the deployment has failed because of its errors. v may be nil.
+func (v *Verdict) Rejected() bool { return v.Failed() && v.Kind == FailureErrors }
+
 // HasSpecificRemedy reports whether a failure has a better remedy than deploying a fix. v may be nil.
 func (v *Verdict) HasSpecificRemedy() bool {
 	return v.Failed() && (v.Kind == FailureSelfBlocked || v.Kind == FailureUnplaceable || v.Kind == FailureBackupStore)
