@@ -109,7 +109,7 @@ func instancesByNode(a *marathon.App) map[string]int {
 	return counts
 }
 
-// modeRows describes a service's mode, init steps, canary and autoscaling.
+// modeRows describes a service's mode, init steps, rejected update, canary and autoscaling.
 func modeRows(a *marathon.App) (rows [][]string) {
 	if g := a.GlobalStatus; g != nil {
 		rows = append(rows, []string{"global", g.Message})
@@ -121,9 +121,13 @@ func modeRows(a *marathon.App) (rows [][]string) {
 	if len(steps) > 0 {
 		rows = append(rows, []string{"init steps", strings.Join(steps, ", ")})
 	}
+	verdict := a.Assessment.Verdict
+	if verdict.Rejected() { // its instances show no failure
+		rows = append(rows, []string{"rejected", verdict.Cause + "; " + verdict.Remedy})
+	}
 	if a.CanaryStatus != nil && a.CanaryStatus.Rollout != nil {
 		rows = append(rows, []string{"rollout", serviceclient.RolloutAdvice(a)})
-	} else if a.CanaryStatus != nil {
+	} else if a.CanaryStatus != nil && !verdict.Rejected() {
 		rows = append(rows, []string{"canary", fmt.Sprintf(
 			"`muster service promote %s` updates all instances; `muster service rollback %[1]s` abandons the update",
 			a.ID)})

@@ -24,6 +24,19 @@ func TestShowPrintsImageAndCommand(t *testing.T) {
 	}
 }
 
+func TestShowExplainsRejectedVersion(t *testing.T) {
+	for _, canary := range []string{`null`, `{}`, `{"rollout": {"state": "stopped"}}`} {
+		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"app": {"id": "/web", "tasks": [], "canaryStatus": %s, "assessment": {"verdict":
+				{"state": "failed", "kind": "errors", "cause": "12 of 84 failed", "remedy": "deploy a fix"}}}}`, canary)
+		}, "", "show", "web")
+		hasWrongAdvice := strings.Contains(out, "promote") || strings.Contains(out, "failed nodes")
+		if err != nil || !strings.Contains(out, "12 of 84 failed; deploy a fix") || hasWrongAdvice {
+			t.Errorf("canary %s: got %v:\n%s", canary, err, out)
+		}
+	}
+}
+
 func TestListInPipeHasFixedStatusWords(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"instances": 0, "assessment": {"condition": "stopped"}`:                                    "-",

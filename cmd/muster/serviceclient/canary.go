@@ -116,6 +116,9 @@ func RolloutAdvice(a *marathon.App) string {
 		next = "`muster service resume %s` continues the update"
 	case services.RolloutStopped:
 		next = "`muster service resume %s` continues without the failed nodes"
+		if a.Assessment.Verdict.Rejected() {
+			next = "`muster service resume %s` gives the version another attempt"
+		}
 	case services.RolloutBlocked:
 		next = "`muster service promote --force %s` skips the wave"
 	default:

@@ -70,7 +70,7 @@ func DeploymentError(a *marathon.App) error {
 	if v.Task != "" {
 		text += fmt.Sprintf("\nFor the output, see `muster service logs %s`", a.ID)
 	}
-	if v.Kind == services.FailureErrors {
+	if v.Rejected() {
 		return fmt.Errorf("%s\nThe update has stopped: %s", text, v.Remedy)
 	}
 	if a.Exited.Failure() == nil {
