@@ -48,6 +48,9 @@ func networkRows(a *marathon.App, at marathon.Addresses) (rows [][]string) {
 	}
 	for _, e := range a.Expose {
 		rows = append(rows, []string{"expose", describeExpose(e, at)})
+		if rules := describeRules(e); rules != "" {
+			rows = append(rows, []string{"", "  " + rules})
+		}
 	}
 
 	if a.Locality != "" {
@@ -61,7 +64,12 @@ func networkRows(a *marathon.App, at marathon.Addresses) (rows [][]string) {
 
 func describeExpose(e definition.Expose, at marathon.Addresses) string {
 	text := e.Address() + " -> " + cmp.Or(string(e.Port), "first port")
-	if e.Host != "" {
+	if e.RedirectTo != "" {
+		text = e.Address() + " redirects to " + e.RedirectTo
+	}
+	if e.CertificateSecret != "" {
+		text += " (certificate: secret " + e.CertificateSecret + ")"
+	} else if e.Host != "" {
 		text += " (certificate: " + cmp.Or(e.Certificate, "auto") + ")"
 	}
 
@@ -72,4 +80,36 @@ func describeExpose(e definition.Expose, at marathon.Addresses) string {
 		return text + " through " + strings.Join(at.Ingress, ", ")
 	}
 	return text
+}
+
+// describeRules describes which clients a route admits, and how it forwards their requests.
+func describeRules(e definition.Expose) string {
+	const maxAddresses = 5
+
+	var rules []string
+	if n := len(e.AllowAddresses); n > maxAddresses {
+		rules = append(rules, fmt.Sprintf("only from %d addresses and networks", n))
+	} else if n > 0 {
+		rules = append(rules, "only from "+strings.Join(e.AllowAddresses, ", "))
+	}
+	if l := e.RateLimit; l != nil {
+		rules = append(rules, fmt.Sprintf("at most %g requests/s per client (burst %d)", l.PerSecond, l.EffectiveBurst()))
+	}
+	if e.PasswordSecret != "" {
+		rules = append(rules, "requires a password from "+e.PasswordSecret)
+	}
+	if e.Login != "" {
+		rules = append(rules, "requires sign-in as a user of "+e.Login)
+	}
+
+	if e.StripPath {
+		rules = append(rules, "strips "+e.Path)
+	}
+	if e.Sticky {
+		rules = append(rules, "sticky sessions")
+	}
+	if e.CanaryPercent != nil {
+		rules = append(rules, fmt.Sprintf("canaries get %d%%", *e.CanaryPercent))
+	}
+	return strings.Join(rules, "; ")
 }

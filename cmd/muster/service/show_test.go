@@ -99,3 +99,25 @@ func TestShowPrintsTheLimitsOfNewInstances(t *testing.T) {
 		}
 	}
 }
+
+func TestShowPrintsRulesOfRoutes(t *testing.T) {
+	const plain = "a.test -> first port (certificate: auto) "
+	for fields, want := range map[string]string{
+		`"certificateSecret": "/tls"`:            "a.test -> first port (certificate: secret /tls)",
+		`"redirectTo": "https://b.test"`:         "a.test redirects to https://b.test (certificate: auto)",
+		`"passwordSecret": "/users"`:             plain + "requires a password from /users",
+		`"login": "/shop"`:                       plain + "requires sign-in as a user of /shop",
+		`"allowAddresses": ["192.0.2.1", "::1"]`: plain + "only from 192.0.2.1, ::1",
+		`"rateLimit": {"perSecond": 0.5}`:        plain + "at most 0.5 requests/s per client (burst 1)",
+		`"sticky": true, "canaryPercent": 0`:     plain + "sticky sessions; canaries get 0%",
+		`"path": "/api", "stripPath": true`:      "a.test/api -> first port (certificate: auto) strips /api",
+	} {
+		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"app": {"id": "/web", "tasks": [], "assessment": {}, "expose": [{"host": "a.test", %s}]}}`,
+				fields)
+		}, "", "show", "web")
+		if err != nil || !strings.Contains(strings.Join(strings.Fields(out), " "), "expose "+want) {
+			t.Errorf("%s: got %v, want %q:\n%s", fields, err, want, out)
+		}
+	}
+}

@@ -1,6 +1,6 @@
 // The names and addresses at which a service is reachable.
 import { Card, Fact, Facts } from "../parts";
-import type { ServiceView } from "./types";
+import type { Route, ServiceView } from "./types";
 
 export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceView }) {
   return (
@@ -16,6 +16,7 @@ export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceVi
               ) : (
                 `TCP port ${e.listen} of the ingress nodes`
               )}
+              <Rules of={e} />
             </p>
           ))}
         </Fact>
@@ -36,6 +37,26 @@ export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceVi
       </Facts>
     </Card>
   );
+}
+
+const maxAddresses = 5;
+
+// Rules describes a route in the words of `muster service show`.
+function Rules({ of: e }: { of: Route }) {
+  const addresses = e.allowAddresses ?? [];
+  const clients = addresses.length > maxAddresses ? `${addresses.length} addresses and networks` : addresses.join(", ");
+  const rules = [
+    e.redirectTo && `redirects to ${e.redirectTo}`,
+    clients && `only from ${clients}`,
+    e.rateLimit && `at most ${e.rateLimit.perSecond} requests/s per client`,
+    e.passwordSecret && `requires a password from ${e.passwordSecret}`,
+    e.login && `requires sign-in as a user of ${e.login}`,
+    e.stripPath && `strips ${e.path}`,
+    e.sticky && "sticky sessions",
+    e.canaryPercent !== undefined && `canaries get ${e.canaryPercent}%`,
+    e.certificateSecret && `certificate from ${e.certificateSecret}`,
+  ].filter(Boolean);
+  return rules.length > 0 ? <> ({rules.join("; ")})</> : null;
 }
 
 function PublicLink({ host, path, tls }: { host: string; path: string; tls: boolean }) {

@@ -64,7 +64,7 @@ export interface App {
   backup?: { schedule: string; to: string; keep?: number };
   constraints?: string[][];
   container?: { docker?: { image?: string }; volumes?: Mount[] };
-  expose?: { host?: string; path?: string; listen?: number; certificate?: string }[];
+  expose?: Route[];
   allowFrom?: string[];
   secrets?: Record<string, { source: string }>;
   configs?: Record<string, { source: string }>;
@@ -215,4 +215,20 @@ export interface ImagePin {
   name: string;
   digest?: string;
   reason?: string;
+}
+
+export interface Route {
+  host?: string;
+  path?: string;
+  listen?: number;
+  certificate?: string;
+  certificateSecret?: string;
+  redirectTo?: string;
+  allowAddresses?: string[];
+  rateLimit?: { perSecond: number };
+  passwordSecret?: string;
+  login?: string;
+  stripPath?: boolean;
+  sticky?: boolean;
+  canaryPercent?: number;
 }
