@@ -13,6 +13,7 @@ const (
 	ServiceThrottled      Kind = "service_throttled"
 	ServiceMatchesNoNode  Kind = "service_matches_no_node"
 	ServiceNotExposed     Kind = "service_not_exposed"
+	ServiceCertificate    Kind = "service_certificate"
 	ServiceMixesData      Kind = "service_mixes_data"
 	ServiceQuarantined    Kind = "service_quarantined"
 	ServiceExceedsPolicy  Kind = "service_exceeds_policy"
@@ -139,6 +140,8 @@ var kinds = map[Kind]struct {
 			"`muster node list` shows the pools and labels"},
 	ServiceNotExposed: {Warning, "service", "ingress", "Service $ cannot be reached at its exposed address",
 		"have an admin give a node the setting ingress=true, or use publish instead of expose"},
+	ServiceCertificate: {Warning, "service", "ingress", "Service $ has a certificate problem",
+		"have an admin correct that, supply a certificateSecret, or set `certificate: none` if the host needs no HTTPS"},
 	ServiceMixesData: {Warning, "service", "services", "Clients of $ can reach another node's data",
 		"add `locality: node` to its definition and run `muster service run FILE`, which restarts nothing; " +
 			"if any node's data will do, add `locality: cluster`"},

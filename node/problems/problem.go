@@ -159,7 +159,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 		f.checkLeader, f.checkTolerance, f.checkDNSName,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits, f.checkOutage,
 		f.checkTokens, f.checkDiskShortages, f.checkStranded, f.checkJobWaits, f.checkDrains, f.checkExposure,
-		f.checkProjects,
+		f.checkProjects, f.checkRouteCertificates,
 	} {
 		rule(s)
 	}

@@ -63,6 +63,9 @@ type Network struct {
 	Ingress bool           `json:"ingress,omitempty"`
 	Exposed int            `json:"exposed,omitempty"` // services that need an ingress node
 	Faults  []NetworkFault `json:"faults,omitempty"`
+
+	// Certificates repeats the faults that concern the certificate of one exposed host, by that host.
+	Certificates map[string]string `json:"certificates,omitempty"`
 }
 
 // NetworkFault is a check of the cluster network that has not passed.

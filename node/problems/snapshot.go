@@ -157,6 +157,8 @@ type Service struct {
 	Unserved      string   // an exposed address that lacks an ingress node, or ""
 	BlockedDrains []string // the agents that it cannot leave, because its replacements find no node
 
+	ExposedHosts map[string]string // the certificateSecret of each host, or ""
+
 	// The list of services lacks these fields, so a client applies only the rules for a whole service.
 	Global, Changing bool       `json:"-"`
 	Faults           []Instance `json:"-"` // the instances that are not ready, or have crashed

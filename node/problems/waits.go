@@ -3,6 +3,7 @@ package problems
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -129,6 +130,30 @@ func (f *findings) checkExposure(s *Snapshot) {
 	p.Remedy = s.ingressRemedy()
 	if len(unserved) > 0 {
 		p.Cause += ", such as " + slices.Min(unserved)
+	}
+}
+
+// checkRouteCertificates repeats the ingress nodes' problems with a host's certificate for the services that expose the
+// host, because a group's users do not see the problems of nodes.
+func (f *findings) checkRouteCertificates(s *Snapshot) {
+	causes := map[string]string{}
+	for _, r := range s.currentReports() {
+		maps.Copy(causes, r.Network.Certificates)
+	}
+
+	for _, service := range s.Services {
+		for host, secret := range service.ExposedHosts {
+			if causes[host] == "" || service.Condition == "stopped" {
+				continue
+			}
+			p := f.add(ServiceCertificate, service.ID, causes[host])
+			p.part = host
+			p.Secondary = true
+			if secret != "" {
+				p.Remedy = Remedyf("store a valid certificate and its key with `muster secret set %s --from-file FILE`, "+
+					"or with `muster compose up` if a project has that file", secret)
+			}
+		}
 	}
 }
 

@@ -34,6 +34,20 @@ func TestMissingIngressIsShownOnceToEachReader(t *testing.T) {
 	}
 }
 
+func TestCertificateProblemIsShownToItsGroup(t *testing.T) {
+	s := parse(t, `'nodes': [{'peer': 'a'}], 'services': [{'id': '/shop/web', 'exposedHosts': {'shop.test': ''}}],
+		'reports': {'a': {'time': NOW, 'network': {'certificates': {'shop.test': 'x'}, 'faults': [{'check': 'ingress'}]}}}`)
+	for group, want := range map[string]Kind{"": IngressDegraded, "/shop": ServiceCertificate} {
+		shown := Filter{Group: group}.Select(s, Find(s)).Groups
+		if len(shown) != 1 || shown[0].Kind != want {
+			t.Errorf("group %q sees %+v, want %s", group, shown, want)
+		}
+	}
+	if got := brief(Filter{Group: "/bank"}.Select(s, Find(s)).Problems); got != "" {
+		t.Errorf("another group sees %s", got)
+	}
+}
+
 func TestSkippedRunsNameTheUnreachableNode(t *testing.T) {
 	s := parse(t, `'jobs': [{'id': 'a', 'skippedRuns': {'since': PAST, 'blocker': 'r', 'node': 'shop1'}}]`)
 	found := new(Tracker).Update(s)

@@ -56,6 +56,7 @@ func (get GetFunc) readReport(ctx context.Context, peer string, refresh bool) (r
 // SummarizeNetwork returns the part of a node's network status that belongs in its report.
 func SummarizeNetwork(s *diagnose.Status) problems.Network {
 	n := problems.Network{Enabled: s.Enabled, Off: s.Off, Shared: s.Shared, Ingress: s.Ingress != nil}
+	n.Certificates = s.CertificateProblems(time.Now())
 	if s.Map.Current {
 		n.Exposed = s.Map.Exposed
 	}

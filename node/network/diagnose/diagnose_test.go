@@ -3,6 +3,7 @@ package diagnose
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
 	"net/url"
@@ -243,6 +244,21 @@ func TestShortLivedIngressCertificateIsReportedOnlyIfRenewalIsLate(t *testing.T)
 	}}}
 	if got := s.expiringHosts(now); !slices.Equal(got, []string{"late", "expired"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestCertificateProblemsAreListedByHost(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	s := Status{Ingress: &ingress.Status{Certificates: []certs.HostStatus{
+		{Host: "soon", Source: "secret", Expires: now.AddDate(0, 0, 13)},
+		{Host: "later", Source: "secret", Expires: now.AddDate(0, 0, 15)},
+		{Host: "without", Problem: errors.New("no certificate")},
+	}}}
+	want := map[string]string{
+		"soon": "the certificate for soon is valid until 2030-01-14T00:00:00Z", "without": "no certificate",
+	}
+	if got := s.CertificateProblems(now); !maps.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

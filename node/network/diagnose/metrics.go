@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/node/netmap/route"
+	"muster/node/network/ingress/certs"
 )
 
 // certificateMargin is the remaining lifetime below which an ingress certificate is reported as expiring. It is
@@ -59,17 +60,37 @@ func (s *Status) Metrics(now time.Time) map[string]float64 {
 // expiringHosts returns the hosts whose certificates have expired or are about to.
 func (s *Status) expiringHosts(now time.Time) (hosts []string) {
 	for _, c := range s.Ingress.Certificates {
-		lifetime := c.Expires.Sub(c.ValidFrom)
-		margin := min(certificateMargin, lifetime/4)
-		isSupplied := c.Source == route.FileCertificate || c.Source == route.SecretCertificate
-		if isSupplied && lifetime > 2*suppliedMargin { // a program renews shorter ones
-			margin = suppliedMargin
-		}
-		if c.Source != "" && c.Expires.Sub(now) < margin {
+		if isExpiring(c, now) {
 			hosts = append(hosts, c.Host)
 		}
 	}
 	return hosts
+}
+
+func isExpiring(c certs.HostStatus, now time.Time) bool {
+	lifetime := c.Expires.Sub(c.ValidFrom)
+	margin := min(certificateMargin, lifetime/4)
+	isSupplied := c.Source == route.FileCertificate || c.Source == route.SecretCertificate
+	if isSupplied && lifetime > 2*suppliedMargin { // a program renews shorter ones
+		margin = suppliedMargin
+	}
+	return c.Source != "" && c.Expires.Sub(now) < margin
+}
+
+// CertificateProblems describes, by host, the certificates that are missing, faulty or about to expire.
+func (s *Status) CertificateProblems(now time.Time) map[string]string {
+	if s.Ingress == nil {
+		return nil
+	}
+	found := map[string]string{}
+	for _, c := range s.Ingress.Certificates {
+		if c.Problem != nil {
+			found[c.Host] = c.Problem.Error()
+		} else if isExpiring(c, now) {
+			found[c.Host] = "the certificate for " + c.Host + " is valid until " + c.Expires.UTC().Format(time.RFC3339)
+		}
+	}
+	return found
 }
 
 func boolToInt(b bool) int {

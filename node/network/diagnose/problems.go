@@ -173,7 +173,7 @@ func (s *Status) ingressProblems() (found []Problem) {
 	if hosts := s.expiringHosts(time.Now()); hosts != nil {
 		found = append(found, Problem{
 			checkIngress, Warning, "certificates have expired or are about to: " + list(hosts),
-			"replace their files, or see the daemon's log for why they were not renewed",
+			"replace their files or secrets, or see the daemon's log for why they were not renewed",
 		})
 	}
 	for _, text := range s.Ingress.Problems {

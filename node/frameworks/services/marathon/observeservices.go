@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/storage"
@@ -70,6 +71,7 @@ func (o *Observation) Services(machines []placement.Machine, lacksIngress bool) 
 		if lacksIngress && len(one.App.Expose) > 0 {
 			s.Unserved = one.App.Expose[0].Address()
 		}
+		s.ExposedHosts = exposedHosts(one.App.Expose)
 		if one.unplaced(o.now) {
 			s.BlockedDrains = one.Draining
 		}
@@ -83,4 +85,18 @@ func (o *Observation) Services(machines []placement.Machine, lacksIngress bool) 
 		}
 	}
 	return append(all, o.degradedVolumes...)
+}
+
+// exposedHosts returns the value of problems.Service.ExposedHosts.
+func exposedHosts(routes []definition.Expose) map[string]string {
+	if len(routes) == 0 {
+		return nil
+	}
+	hosts := map[string]string{}
+	for _, e := range routes {
+		if e.Host != "" {
+			hosts[e.Host] = e.CertificateSecret
+		}
+	}
+	return hosts
 }

@@ -49,6 +49,7 @@ type HostStatus struct {
 	Expires time.Time               `json:"expires,omitzero"`
 
 	ValidFrom time.Time `json:"-"` // only for the node's own checks
+	Problem   error     `json:"-"` // likewise
 }
 
 // Syncer keeps an ingress node's certificates up to date. While there is no leader, the node keeps serving its existing
@@ -261,7 +262,9 @@ func (s *Syncer) updateStatus(errs []error) {
 		if c != nil {
 			h.Source, h.ValidFrom, h.Expires = c.Source, c.Leaf.NotBefore, c.Leaf.NotAfter
 		}
-		status, errs = append(status, h), append(errs, s.hostProblem(host, c))
+		h.Problem = s.hostProblem(host, c)
+		status = append(status, h)
+		errs = append(errs, h.Problem)
 	}
 	var problems []string
 	_, before := s.Status()
