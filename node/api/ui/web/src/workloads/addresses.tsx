@@ -8,7 +8,7 @@ export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceVi
       <Facts>
         <Fact name="Public">
           {a.expose?.map(e => (
-            <p>
+            <p class="public-route">
               {at?.noIngress ? (
                 `${e.host ?? `TCP port ${e.listen}`} is unreachable, because no ingress node is up`
               ) : e.host ? (
