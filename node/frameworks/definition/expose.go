@@ -22,10 +22,10 @@ type Expose struct {
 
 	CertificateSecret string `json:"certificateSecret,omitempty" since:"8"` // holds a PEM chain and its key
 
-	AllowAddresses []string   `json:"allowAddresses,omitempty" since:"8"` // IP addresses and networks
+	AllowAddresses []string   `json:"allowAddresses,omitempty" since:"8" protects:"true"` // IP addresses and networks
 	RateLimit      *RateLimit `json:"rateLimit,omitempty" since:"8"`
-	PasswordSecret string     `json:"passwordSecret,omitempty" since:"8"` // holds an htpasswd file
-	Login          string     `json:"login,omitempty" since:"8"`          // the group whose users may sign in
+	PasswordSecret string     `json:"passwordSecret,omitempty" since:"8" protects:"true"` // holds an htpasswd file
+	Login          string     `json:"login,omitempty" since:"8" protects:"true"`          // the group whose users may sign in
 
 	RedirectTo    string `json:"redirectTo,omitempty" since:"8"`
 	StripPath     bool   `json:"stripPath,omitempty" since:"8"`

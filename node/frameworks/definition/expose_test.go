@@ -39,6 +39,10 @@ func TestInvalidNetworkFieldsAreRejected(t *testing.T) {
 		`"expose":[{"host":"a","allowAddresses":[]}]`:              `/allowAddresses: is empty`,
 		`"expose":[{"listen":22,"allowAddresses":["office"]}]`:     `/allowAddresses(0): got "office"`,
 		`"expose":[{"host":"a","allowAddresses":["10.0.0.0/33"]}]`: `/allowAddresses(0): got "10.0.0.0/33"`,
+		`"expose":[{"host":"a","allowAddresses":null}]`:            `/expose(0)/allowAddresses: is empty`,
+		`"expose":[{"host":"a","allowAddresses":[null]}]`:          `/expose(0)/allowAddresses`,
+		`"expose":[{"host":"a","passwordSecret":""}]`:              `/expose(0)/passwordSecret: is empty`,
+		`"expose":[{"host":"a","login":null}]`:                     `/expose(0)/login: is empty`,
 		`"expose":[{"host":"a","rateLimit":{}}]`:                   `/rateLimit/perSecond: got 0`,
 		`"expose":[{"host":"a","login":"shop"}]`:                   `/login: got "shop"`,
 		`"expose":[{"host":"a","stripPath":true}]`:                 `/stripPath: got true, but the route has no path`,
@@ -47,12 +51,13 @@ func TestInvalidNetworkFieldsAreRejected(t *testing.T) {
 		`"expose":[{"host":"a","redirectTo":"https://b/?q"}]`:      `/redirectTo: got "https://b/?q"`,
 		`"expose":[{"host":"a","redirectTo":"https://A/"}]`:        `leads back to this route`,
 
-		`"expose":[{"host":"a","login":"/a","passwordSecret":"b"}]`:             `/login: cannot be combined`,
-		`"expose":[{"host":"a","certificate":"acme","certificateSecret":"b"}]`:  `/certificateSecret: cannot be`,
-		`"expose":[{"host":"a"},{"host":"A.","path":"/"}]`:                      `/expose(1): "a" is not unique`,
-		`"expose":[{"host":"*.a","certificate":"acme"}]`:                        `the wildcard "*.a"`,
-		`"expose":[{"host":"a","certificate":"none","redirectHttp":true}]`:      `redirectHttp: requires HTTPS`,
-		`"expose":[{"host":"a"},{"host":"a","path":"/b","certificate":"file"}]`: `(1)/certificate: got "file"`,
+		`"expose":[{"host":"a","login":"/a","passwordSecret":"b"}]`:                `/login: cannot be combined`,
+		`"expose":[{"host":"a","certificate":"acme","certificateSecret":"b"}]`:     `/certificateSecret: cannot be`,
+		`"expose":[{"host":"a","certificateSecret":"b"},{"host":"a","path":"/c"}]`: `(1)/certificateSecret: is missing`,
+		`"expose":[{"host":"a"},{"host":"A.","path":"/"}]`:                         `/expose(1): "a" is not unique`,
+		`"expose":[{"host":"*.a","certificate":"acme"}]`:                           `the wildcard "*.a"`,
+		`"expose":[{"host":"a","certificate":"none","redirectHttp":true}]`:         `redirectHttp: requires HTTPS`,
+		`"expose":[{"host":"a"},{"host":"a","path":"/b","certificate":"file"}]`:    `(1)/certificate: got "file"`,
 	} {
 		if _, err := exposedApp(fields); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", fields, err, want)

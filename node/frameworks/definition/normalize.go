@@ -56,6 +56,10 @@ func (s *schema) normalizeFields(object map[string]any, path string, v *violatio
 		if field == nil || field == opaque {
 			continue
 		}
+		if field.protects && isBlank(object[key]) { // as when a template's variable is not set
+			v.add(path+"/"+displayKey(name), "is empty: give it a value, or remove the field to admit all clients")
+			continue
+		}
 		if object[key] == nil {
 			if field.selects { // validation rejects it
 				out[name] = nil
@@ -153,4 +157,10 @@ func (s *schema) describe() string {
 		return names[0]
 	}
 	return strings.Join(names[:last], ", ") + " or " + names[last]
+}
+
+// isBlank reports whether a JSON value is null, an empty string or an empty array.
+func isBlank(value any) bool {
+	list, isList := value.([]any)
+	return value == nil || value == "" || (isList && len(list) == 0)
 }

@@ -37,6 +37,9 @@ type schema struct {
 	// selects means that null is not the same as an absent field, because that selects everything. It is set by the
 	// struct tag "selection".
 	selects bool
+	// protects means that the field restricts access, so an empty value or null must not count as an absent field. It is
+	// set by the struct tag "protects".
+	protects bool
 }
 
 // opaque is the schema of a read-only field whose content is not checked.
@@ -162,6 +165,7 @@ func fieldSchemas(t reflect.Type) map[string]*schema {
 			if enum := f.Tag.Get("enum"); enum != "" {
 				fields[name].enum = strings.Fields(enum)
 			}
+			fields[name].protects = f.Tag.Get("protects") == "true"
 			if field := fields[name]; f.Tag.Get("selection") == "true" {
 				field.selects, field.elem.selects = true, true
 			}

@@ -39,10 +39,13 @@ func (a *App) validateExpose(v *violations) {
 		v.routeAccess(at, e)
 		v.routeForwarding(at, e)
 		certificate := e.CertificateSource()
-		if first := cmp.Or(certificates[e.Host], certificate); first != certificate {
-			v.add(at+"/certificate", "got %q, but an earlier entry for %s has %q", certificate, quote(e.Host), first)
-		} else {
+		switch first := cmp.Or(certificates[e.Host], certificate); first {
+		case certificate:
 			certificates[e.Host] = certificate
+		case "secret":
+			v.add(at+"/certificateSecret", "is missing: repeat that of the earlier entry for %s", quote(e.Host))
+		default:
+			v.add(at+"/certificate", "got %q, but an earlier entry for %s has %q", certificate, quote(e.Host), first)
 		}
 	}
 }

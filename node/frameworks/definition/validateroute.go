@@ -13,9 +13,6 @@ const (
 )
 
 func (v *violations) allowedAddresses(at string, addresses []string) {
-	if addresses != nil && len(addresses) == 0 { // a template may have lost its entries
-		v.add(at, "is empty: list an address, or remove the field to admit all clients")
-	}
 	if !v.atMost(at, len(addresses), maxAllowedAddresses) {
 		return
 	}

@@ -108,7 +108,6 @@ func (s *service) resolveRouteSecrets() {
 		if !isObject {
 			continue
 		}
-		s.rejectEmptyProtection(route)
 		route = maps.Clone(route)
 		for _, field := range []string{string(catalog.CertificateField), string(catalog.PasswordField)} {
 			if name, _ := route[field].(string); name != "" {
@@ -118,15 +117,6 @@ func (s *service) resolveRouteSecrets() {
 		routes[i] = route
 	}
 	s.extra["expose"] = routes
-}
-
-// rejectEmptyProtection keeps a variable that is not set from opening a route to all clients.
-func (s *service) rejectEmptyProtection(route map[string]any) {
-	for _, field := range []string{string(catalog.PasswordField), "login"} {
-		if value, isSet := route[field]; isSet && (value == "" || value == nil) {
-			s.failAt(extensionKey+".expose."+field, "is empty: give it a value, or remove the field to admit all clients")
-		}
-	}
 }
 
 // routeSecret returns the cluster's name for a top-level secret, or for an absolute name.

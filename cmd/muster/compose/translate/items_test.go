@@ -13,8 +13,8 @@ func TestRoutesNameTopLevelSecrets(t *testing.T) {
 		`certificateSecret: /team/tls`: {"certificateSecret:/team/tls", "!" + ItemsLabel, "!secret /"},
 		`passwordSecret: user`:         {`error services.a.x-muster.expose.passwordSecret: got "user"`},
 		`passwordSecret: [users]`:      {"error services.a.x-muster", "passwordSecret"},
-		`passwordSecret: "${UNSET:-}"`: {"error services.a.x-muster.expose.passwordSecret: is empty"},
-		`login: null`:                  {"error services.a.x-muster.expose.login: is empty"},
+		`passwordSecret: "${UNSET:-}"`: {"error services.a.x-muster: /expose(0)/passwordSecret: is empty"},
+		`login: null`:                  {"error services.a.x-muster: /expose(0)/login: is empty"},
 	} {
 		file := `
 secrets: {tls: {file: app.conf}, users: {environment: TOKEN}, shared: {external: true, name: /team/tls}}
