@@ -102,7 +102,10 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	x.stripPath(r.Out.URL)
 	if deleteForwardingHeaders(r.Out.Trailer); len(r.Out.Trailer) > 0 && r.Out.Body != nil {
 		r.Out.Body = trailerBody{r.Out.Body, r}
-		r.Out.ContentLength = -1 // in HTTP/1.1, only a chunked body has trailers
+		// In HTTP/1.1, only a chunked body has trailers. Without an encoding, the transport may also probe the body on
+		// another goroutine, which would write to the map of trailers while the transport reads it.
+		r.Out.ContentLength = -1
+		r.Out.TransferEncoding = []string{"chunked"}
 	}
 	// Do not pass on an upgrade to HTTP/2. On the upgraded connection, the client could bypass routing and request any
 	// path.

@@ -24,7 +24,10 @@ func newExchange(w http.ResponseWriter, r *http.Request, route *pool) *exchange 
 
 func TestClientCannotForgeForwardingHeaders(t *testing.T) {
 	in := httptest.NewRequest(http.MethodGet, "http://a.test:4444/", nil)
-	for _, name := range []string{"X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP", "X.Real.IP", "X-Forwarded-Port"} {
+	for _, name := range []string{
+		"X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP", "X.Real.IP", "X-Forwarded-Port",
+		"X-Forwarded-User", "X_Forwarded_User", "X~Forwarded*User",
+	} {
 		in.Header.Set(name, "forged")
 	}
 	in.Header.Set("X_Other", "kept")
@@ -132,4 +135,28 @@ func TestRequestTrailersAreForwarded(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A probe would race with the transport for the map of trailers. It also drops the trailers of an empty body.
+func TestRequestWithTrailersIsNotProbedForABody(t *testing.T) {
+	server := &scriptedBackend{respond: func(c net.Conn, r *http.Request) bool {
+		_, _ = io.Copy(io.Discard, r.Body) // an error leaves the trailer empty
+		fmt.Fprintf(c, "HTTP/1.1 204 No Content\r\nX-Sum: %s\r\n\r\n", r.Trailer.Get("X-Sum"))
+		return false
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		p := New(Config{}, nil, slog.New(slog.DiscardHandler))
+		route := &pool{regular: backendSet{near: []*backend{{address: "backend:80"}}}}
+		p.table.Store(&table{pools: map[poolKey]*pool{{}: route}})
+		p.transports = newTransports(server.dial)
+
+		request := httptest.NewRequest(http.MethodGet, "/", io.MultiReader())
+		request.TransferEncoding = nil // as in HTTP/2
+		request.Trailer = http.Header{"X-Sum": {"7"}}
+		response := httptest.NewRecorder()
+		p.forward(newExchange(response, request, route))
+		if got := response.Header().Get("X-Sum"); got != "7" {
+			t.Errorf("got status %d and the trailer %q", response.Code, got)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // origin describes a request as its client has sent it, before any trusted proxy.
@@ -113,15 +114,21 @@ func (x *exchange) setForwardingHeaders(h http.Header) {
 	}
 }
 
-// CGI servers map "-" and "_" to the same variable, and PHP also maps ".".
-var headerSeparators = strings.NewReplacer("_", "-", ".", "-")
+// foldHeaderRune makes the header names equal that a CGI server may map to the same variable. Some servers replace every
+// character other than a letter or a digit.
+func foldHeaderRune(r rune) rune {
+	if unicode.IsLetter(r) || unicode.IsDigit(r) {
+		return unicode.ToLower(r)
+	}
+	return '-'
+}
 
 func deleteForwardingHeaders(h http.Header) {
 	for name := range h {
 		if name == "" || !strings.ContainsRune("XxFf", rune(name[0])) {
 			continue // avoids an allocation for most headers
 		}
-		n := strings.ToLower(headerSeparators.Replace(name))
+		n := strings.Map(foldHeaderRune, name)
 		if strings.HasPrefix(n, "x-forwarded-") || n == "x-real-ip" || n == "forwarded" {
 			delete(h, name)
 		}
