@@ -4,6 +4,9 @@ import (
 	"math"
 	"net/http"
 	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,22 +43,39 @@ func (p *Proxy) authenticate(x *exchange) bool {
 }
 
 // evadesProtection reports whether a path has matched a route only because of its spelling, while a backend could take
-// it for that of a more specific, protected route. Some backends ignore case, drop ";" parameters or accept backslashes.
-func (t *table) evadesProtection(host, requested string, matched *pool) bool {
-	for _, p := range t.servingPools(host) {
-		if p == matched {
-			break
-		}
-		if !p.IsProtected() {
-			continue
-		}
+// it for that of another, protected route. Some backends ignore case. They resolve ".." in too many ways to list, and
+// browsers never send it, so it always counts.
+func (t *table) evadesProtection(host string, u *url.URL, matched *pool) bool {
+	pools := t.servingPools(host)
+	if !slices.ContainsFunc(pools, func(p *pool) bool { return p != matched && p.IsProtected() }) {
+		return false
+	}
 
-		lenient := pathParameters.ReplaceAllString(strings.ReplaceAll(requested, `\`, "/"), "")
-		if hasPathPrefix(strings.ToLower(cleanPath(lenient)), strings.ToLower(p.Path)) {
+	moreSpecific := pools[:slices.Index(pools, matched)]
+	for _, lenient := range slices.Concat(lenientPaths(u.Path), lenientPaths(decodeExceptSlashes(u))) {
+		if strings.Contains(lenient+"/", "/../") {
 			return true
+		}
+		lenient = strings.ToLower(cleanPath(lenient))
+		for _, p := range moreSpecific {
+			if p.IsProtected() && hasPathPrefix(lenient, strings.ToLower(p.Path)) {
+				return true
+			}
 		}
 	}
 	return false
+}
+
+var hostInPath = regexp.MustCompile(`//+[^/]*`)
+
+// lenientPaths returns a path as backends see it that drop ";" parameters, accept backslashes, or take "//x/admin" for
+// the path /admin on the host x.
+func lenientPaths(requested string) []string {
+	return []string{
+		pathParameters.ReplaceAllString(strings.ReplaceAll(requested, `\`, "/"), ""),
+		strings.ReplaceAll(pathParameters.ReplaceAllString(requested, ""), `\`, "/"),
+		hostInPath.ReplaceAllString(requested, ""),
+	}
 }
 
 const (

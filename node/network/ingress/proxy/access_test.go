@@ -85,9 +85,42 @@ func TestProtectedPathCannotBeReachedThroughAnOpenRoute(t *testing.T) {
 		"/admin": "403", "/%61dmin/x": "403", "/admin%2Fx": "403",
 		"/ADMIN": "400", "/admin;x/users": "400", "/;x/admin": "400", "/admin%5Cusers": "400",
 		"/x/../Admin": "400", "/admin/health/..;/users": "400",
+		"/;%2Fx/admin": "400", "/;%5Cx/admin": "400", "/%5C;x%5Cadmin": "400", "/x%2Fy/../ADMIN": "400",
+		"/admin/health/../users//../health": "400", "/a..b//c": "200",
 	} {
 		request := &http.Request{URL: &url.URL{Scheme: "http", Host: "a.test", Opaque: path}}
 		if got := responseText(r.client.Do(request)); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %s", path, got, want)
+		}
+	}
+}
+
+// net/http would send the text after the scheme as the target, but the route would be that of an empty path.
+func TestOpaqueTargetIsRejected(t *testing.T) {
+	b := namedBackend(t, "served")
+	r := newRig(t,
+		service(netmap.Route{Host: "a.test"}, b),
+		service(netmap.Route{Host: "a.test", Path: "/admin", Options: allowing("192.0.2.0/24")}, b))
+
+	for target, want := range map[string]string{
+		"x:http://a.test/admin": "400", "http://a.test/admin": "403", "http://a.test": "200",
+	} {
+		request := &http.Request{URL: &url.URL{Scheme: "http", Host: "a.test", Opaque: target}}
+		if got := responseText(r.client.Do(request)); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %s", target, got, want)
+		}
+	}
+}
+
+// Node.js's URL class takes the segment after a leading "//" for a host.
+func TestProtectedPathCannotHideBehindAHost(t *testing.T) {
+	b := namedBackend(t, "served")
+	r := newRig(t,
+		service(netmap.Route{Host: "a.test"}, b),
+		service(netmap.Route{Host: "a.test", Path: "/admin", Options: allowing("192.0.2.0/24")}, b))
+
+	for path, want := range map[string]string{"//x/admin": "400", "///x/admin/y": "400", "//x/y": "200"} {
+		if got := r.get("http://a.test" + path); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got %q, want %s", path, got, want)
 		}
 	}

@@ -35,6 +35,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch pool := t.match(host, r.URL.Path); {
 	case r.Method == http.MethodConnect:
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
+	case r.URL.Opaque != "": // as in "x:http://host/admin", which has no path but would be forwarded without its "x:"
+		errorPage(w, http.StatusBadRequest, "The request's target is neither a path nor an HTTP URL.")
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
 	case t.match(host, cleanPath(r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool),
@@ -42,8 +44,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
 		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
-	case t.evadesProtection(host, r.URL.Path, pool):
-		errorPage(w, http.StatusBadRequest, "The path is ambiguous, because it resembles that of a protected route.")
+	case t.evadesProtection(host, r.URL, pool):
+		errorPage(w, http.StatusBadRequest, "The path is ambiguous, because it could lead to a protected route.")
 	default:
 		p.serveRoute(&exchange{ResponseWriter: w, request: r, route: pool, from: p.originOf(r), began: time.Now()})
 	}
