@@ -1,6 +1,8 @@
 package certapi
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"reflect"
 	"testing"
 
@@ -38,6 +40,31 @@ func TestOnlyLockedPasswordsStayInUse(t *testing.T) {
 	want.FailPasswords("/bad", unusable("/bad", bad), false)
 	want.FailPasswords("/locked", secrets.ErrLocked, true)
 	want.FailCertificate("a.test", secrets.ErrLocked)
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestCertificateForAnotherHostIsNotSent(t *testing.T) {
+	pair, err := certs.SelfSigned() // names no host
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	value := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})
+	value = append(value, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	certificate, err := routesecret.ParseCertificate(value)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := certs.NewSecrets()
+	addCertificate(fakeSecrets{"/tls": string(value)}, "/tls", []string{"a.test"}, got)
+	want := certs.NewSecrets()
+	want.FailCertificate("a.test", unusable("/tls", certificate.CheckHost("a.test")))
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

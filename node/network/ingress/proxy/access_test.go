@@ -112,6 +112,40 @@ func TestOpaqueTargetIsRejected(t *testing.T) {
 	}
 }
 
+func TestEveryKindOfProtectionCoversOtherSpellings(t *testing.T) {
+	for _, options := range []route.Options{allowing("192.0.2.0/24"), {PasswordSecret: "/users"}, {Login: "/shop"}} {
+		open := &pool{}
+		protected := &pool{Route: netmap.Route{Path: "/admin", Options: options}}
+		routes := &table{hosts: map[string][]*pool{"a.test": {protected, open}}}
+		if !routes.evadesProtection("a.test", &url.URL{Path: "/ADMIN"}, open) {
+			t.Errorf("%+v does not cover /ADMIN", options)
+		}
+	}
+}
+
+func TestRulesOfARouteApplyInOrder(t *testing.T) {
+	protected := func(host string, o route.Options) *netmap.Service {
+		o.PasswordSecret = "/missing" // its check responds with 503
+		return service(netmap.Route{Host: host, RedirectHTTP: true, Options: o})
+	}
+	r := newRig(t,
+		protected("office.test", allowing("192.0.2.0/24")),
+		protected("limited.test", route.Options{RateLimit: route.RateLimit{PerSecond: 0.001, Burst: 1}}),
+		protected("moved.test", route.Options{RedirectTo: "https://hidden.test"}))
+
+	for _, step := range []struct{ url, want string }{
+		{"https://office.test", "403"},
+		{"https://limited.test", "503"},
+		{"https://limited.test", "429"},
+		{"http://moved.test", "308"},
+		{"https://moved.test", "503"},
+	} {
+		if got := r.get(step.url); !strings.HasPrefix(got, step.want) {
+			t.Errorf("%s: got %q, want %s", step.url, got, step.want)
+		}
+	}
+}
+
 // Node.js's URL class takes the segment after a leading "//" for a host.
 func TestProtectedPathCannotHideBehindAHost(t *testing.T) {
 	b := namedBackend(t, "served")

@@ -109,6 +109,20 @@ func TestBackendConnectionIsReusedOnlyAfterACompleteResponse(t *testing.T) {
 	}
 }
 
+func TestRequestIsNotRepeatedAfterAPartialResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := respondingWith("HTTP/1.1 200", false)
+		transport := newInlineTransport(backend.dial)
+		if got := responseText(inlineGet(t.Context(), transport, "/")); got != "200 ok" {
+			t.Fatal(got)
+		}
+		_, err := inlineGet(t.Context(), transport, "/first")
+		if err == nil || backend.dials.Load() != 1 {
+			t.Errorf("got %v after %d dials", err, backend.dials.Load())
+		}
+	})
+}
+
 func TestResponseHeaderTimeoutDoesNotLimitTheBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend := &scriptedBackend{respond: func(c net.Conn, r *http.Request) bool {

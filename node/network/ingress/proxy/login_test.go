@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"net/url"
 	"os"
@@ -319,4 +320,58 @@ func TestTicketWaitsForItsNewToken(t *testing.T) {
 			t.Error("rejected a token that arrived a second later")
 		}
 	})
+}
+
+func TestStreamEndsWhenItsSessionExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Proxy{}
+		admin := login.User{Grant: acl.Grant{Role: acl.Admin}, Tokens: map[string]time.Time{"id": {}}}
+		p.logins.Store(newLoginState(login.State{Users: map[string]login.User{"": admin}}))
+		began := time.Now()
+		session := login.Session{TokenID: "id"}
+		session.ExpiresAt = jwt.NewNumericDate(began.Add(time.Hour))
+
+		p.awaitSessionEnd(t.Context(), session, "/shop")
+		if took := time.Since(began); took != time.Hour {
+			t.Errorf("the stream ended after %v", took)
+		}
+	})
+}
+
+func TestTicketOfARevokedTokenIsNotRedeemed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		signer := &loginRig{rig: &rig{t: t}, key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}
+		p := &Proxy{}
+		p.logins.Store(newLoginState(login.State{Key: signer.key.Public().(ed25519.PublicKey)}))
+		form := url.Values{"ticket": {signer.ticket(nil)}}
+		request := httptest.NewRequest(http.MethodPost, "https://shop.test/", strings.NewReader(form.Encode()))
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		request.Header.Set("Cookie", stateCookie+"="+browserSecret)
+
+		response := httptest.NewRecorder()
+		p.redeemTicket(response, request, origin{})
+		if response.Code != http.StatusServiceUnavailable || len(response.Result().Cookies()) > 0 {
+			t.Errorf("got status %d and the header %v", response.Code, response.Header())
+		}
+	})
+}
+
+func TestCallbackLimitsItsFormAndCannotBeFramed(t *testing.T) {
+	r := newLoginRig(t, Config{})
+	const callback = "https://shop.test" + login.CallbackPath
+	policy := r.request(callback, nil).Header.Get("Content-Security-Policy")
+	if !strings.Contains(policy, "frame-ancestors 'none'") {
+		t.Errorf("got the policy %q", policy)
+	}
+
+	large := url.Values{"ticket": {strings.Repeat("x", maxCallbackBytes)}}
+	request := httptest.NewRequest(http.MethodPost, callback, strings.NewReader(large.Encode()))
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	p := &Proxy{}
+	p.logins.Store(newLoginState(login.State{}))
+	response := httptest.NewRecorder()
+	p.redeemTicket(response, request, origin{})
+	if response.Code != http.StatusBadRequest {
+		t.Errorf("a large form got status %d", response.Code)
+	}
 }

@@ -114,8 +114,8 @@ func (x *exchange) setForwardingHeaders(h http.Header) {
 	}
 }
 
-// foldHeaderRune makes the header names equal that a CGI server may map to the same variable. Some servers replace every
-// character other than a letter or a digit.
+// foldHeaderRune normalizes a character of a header name. Some CGI servers map all characters other than letters and
+// digits to "_", so that different headers set the same variable.
 func foldHeaderRune(r rune) rune {
 	if unicode.IsLetter(r) || unicode.IsDigit(r) {
 		return unicode.ToLower(r)

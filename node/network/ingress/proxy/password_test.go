@@ -130,3 +130,15 @@ func TestFloodOfPasswordsDelaysOthersOnlyByTheirTurn(t *testing.T) {
 		}
 	})
 }
+
+func TestIPv6NetworkSharesOneQueue(t *testing.T) {
+	p := newPasswords()
+	first := netip.MustParseAddr("2001:db8::1")
+	client := first
+	for range 100 {
+		client = client.Next()
+		if p.queueOf(client) != p.queueOf(first) {
+			t.Fatalf("%s and %s have different queues", first, client)
+		}
+	}
+}
