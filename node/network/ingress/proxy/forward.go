@@ -28,6 +28,9 @@ const (
 	unacknowledgedTimeout = time.Minute
 )
 
+// errMalformedBody is the client's failure, so it must not count against the service.
+var errMalformedBody = errors.New("the request's body is malformed")
+
 // transportKey selects a connection pool.
 type transportKey struct {
 	h2c  bool // the backend speaks HTTP/2 without TLS, instead of HTTP/1.1
@@ -147,6 +150,9 @@ func (p *Proxy) forwardingFailed(w http.ResponseWriter, r *http.Request, route *
 		w.Header().Set("Connection", "close") // see closeIfBodyUnread
 	}
 	switch {
+	case errors.Is(err, errMalformedBody):
+		errorPage(w, http.StatusBadRequest, "The request's body is malformed.")
+		return
 	case errors.Is(err, errNoBackend):
 		w.Header().Set("Retry-After", "5")
 		errorPage(w, http.StatusServiceUnavailable, "The service has no instance that is ready.")
@@ -200,6 +206,9 @@ func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err
 		if response, err = transport.RoundTrip(&out); err == nil {
 			return false, nil
 		}
+		if body != nil && body.malformed.Load() {
+			return false, errMalformedBody
+		}
 		_, notConnected := errors.AsType[dialError](err)
 		return notConnected && (body == nil || body.abandon()) || safe && !isResponseTimeout(err), err
 	})
@@ -209,9 +218,11 @@ func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err
 // requestBody wraps a client's request body for one attempt to reach a backend. The HTTP transport closes the body when
 // an attempt fails. The wrapper keeps an unread body open for the next attempt.
 type requestBody struct {
-	from     io.ReadCloser
-	state    atomic.Int32
-	finished atomic.Bool
+	from      io.ReadCloser
+	state     atomic.Int32
+	finished  atomic.Bool
+	closed    atomic.Bool
+	malformed atomic.Bool // a Read has failed before Close
 }
 
 // The states of a requestBody.
@@ -231,6 +242,8 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
 	if err == io.EOF {
 		b.finished.Store(true)
+	} else if err != nil && !b.closed.Load() {
+		b.malformed.Store(true)
 	}
 	return n, err
 }
@@ -241,6 +254,7 @@ func (b *requestBody) Close() error {
 	if b.abandon() {
 		return nil
 	}
+	b.closed.Store(true)
 	return b.from.Close()
 }
 

@@ -160,3 +160,38 @@ func TestRequestWithTrailersIsNotProbedForABody(t *testing.T) {
 		}
 	})
 }
+
+// A status of 5xx would let any client fail a release.
+func TestMalformedRequestIsNotTheServicesError(t *testing.T) {
+	r := newRig(t, service(netmap.Route{Host: "a.test"}, namedBackend(t, "served")))
+	for rest, want := range map[string]string{
+		"\r\n1\r\n!\r\n0\r\n\r\n":       "200 served!",
+		"\r\n1\r\n!\r\nzz\r\n":          "400",
+		"\r\nzz\r\n":                    "400",
+		"Trailer: a b\r\n\r\n0\r\n\r\n": "400",
+	} {
+		c, err := net.Dial("tcp", r.sockets.address(80))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(c, "POST / HTTP/1.1\r\nHost: a.test\r\nTransfer-Encoding: chunked\r\n", rest)
+		if got := responseText(http.ReadResponse(bufio.NewReader(c), nil)); !strings.HasPrefix(got, want) {
+			t.Errorf("%q: got %q, want %s", rest, got, want)
+		}
+		c.Close()
+	}
+	if !hasInvalidToken(&http.Request{Method: "GET /"}) {
+		t.Error("accepted a method with a space, which a client can send in HTTP/2")
+	}
+}
+
+func TestClosingABodyDoesNotMakeItMalformed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		from, _ := io.Pipe()
+		body := &requestBody{from: from}
+		time.AfterFunc(time.Second, func() { body.Close() })
+		if _, err := io.ReadAll(body); err == nil || body.malformed.Load() {
+			t.Errorf("got %v, and malformed is %t", err, body.malformed.Load())
+		}
+	})
+}

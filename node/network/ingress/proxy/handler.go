@@ -37,6 +37,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
 	case r.URL.Opaque != "": // as in "x:http://host/admin", which has no path but would be forwarded without its "x:"
 		errorPage(w, http.StatusBadRequest, "The request's target is neither a path nor an HTTP URL.")
+	case hasInvalidToken(r):
+		errorPage(w, http.StatusBadRequest, "The request's method or the name of a trailer is invalid.")
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
 	case t.match(host, cleanPath(r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool),
@@ -72,6 +74,22 @@ func (p *Proxy) serveRoute(x *exchange) {
 
 	x.preference = x.route.preferenceOf(x.request)
 	p.forward(x)
+}
+
+// hasInvalidToken reports whether a request has a method or a trailer that http.Server accepts, but http.Transport does
+// not. The resulting 502 would count against the service.
+func hasInvalidToken(r *http.Request) bool {
+	for name := range r.Trailer {
+		if !isToken(name) {
+			return true
+		}
+	}
+	return !isToken(r.Method)
+}
+
+// isToken implements RFC 9110, section 5.6.2.
+func isToken(text string) bool {
+	return text != "" && strings.Trim(text, base64URL+"!#$%&'*+.^`|~") == ""
 }
 
 // invalidInPath matches the characters that net/url does not accept in an encoded path.
