@@ -26,6 +26,7 @@ type budget struct {
 	excused  int      // the part of spare that only an update may use; see excusedFromRollout
 	starting int      // outdated instances that do not count toward the floor
 	behind   int      // see isBehind
+	rejected int      // see servesRejected
 	floor    int      // of a replicated service
 	down     []string // the hosts of a global service's instances that are downForUpdate
 	spent    bool
@@ -36,7 +37,10 @@ func (sv *Service) newBudget(c *census) *budget {
 		floor, covering := c.floor(sv), countInstances(sv.coversStop, c.outdated)
 		spare := covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
 		behind := countInstances(sv.isBehind, c.outdated, c.current, c.leaving)
-		return &budget{sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering, behind: behind}
+		return &budget{
+			sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering, behind: behind,
+			rejected: countInstances(sv.servesRejected, c.outdated, c.current, c.leaving),
+		}
 	}
 	b := &budget{sv: sv}
 	for _, sl := range c.slots {
@@ -55,6 +59,8 @@ func (sv *Service) newBudget(c *census) *budget {
 // allows reports whether an instance may stop. For unhealthy ones, see unhealthyToKill.
 func (b *budget) allows(i *Instance, why reason) bool {
 	switch ready := b.sv.ready(i); {
+	case !b.sv.Active.IsGlobal() && why == outdated && b.sv.servesRejected(i): // never stable, so they cover each other
+		return b.spare+b.rejected > 0
 	case !b.sv.Active.IsGlobal() && b.sv.inDoubt(i): // it may be serving, but spare does not include it
 		return b.spare >= 0
 	case ready && why == outdated:
@@ -74,6 +80,9 @@ func (b *budget) spend(i *Instance) {
 	b.spent = true
 	if b.sv.isBehind(i) {
 		b.behind--
+	}
+	if b.sv.servesRejected(i) {
+		b.rejected--
 	}
 	if b.sv.Active.IsGlobal() || b.sv.coversStop(i) {
 		b.spare--

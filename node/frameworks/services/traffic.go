@@ -235,6 +235,16 @@ func (sv *Service) isRejected() bool {
 	return t != nil && t.Rejection != nil
 }
 
+// servesRejected reports whether an instance would count toward the floor, had its configuration not been rejected.
+func (sv *Service) servesRejected(i *Instance) bool {
+	return i.Unproven && i.Config == sv.rejectedConfig && sv.confirmedReady(i)
+}
+
+// outlivesRejection reports whether an old instance keeps running, because its successor would be a rejected one.
+func (sv *Service) outlivesRejection(i *Instance) bool {
+	return sv.isRejected() && i.Config != sv.trial.Config && !sv.upToDate(i) && sv.ready(i)
+}
+
 // revokeProofs makes the present and future instances on trial Unproven, so that they replace no further old ones.
 func (sv *Service) revokeProofs() {
 	if !sv.trial.Observe {

@@ -229,6 +229,50 @@ func TestErrorsStopUpdateThatHasBegun(t *testing.T) {
 	w.wantRunning("v1 v2")
 }
 
+func TestRejectedInstancesAreReplacedDownToTheFloor(t *testing.T) {
+	const oneExtra = `"instances":3,"upgradeStrategy":{"minimumHealthCapacity":1,"maximumOverCapacity":0}`
+	for fields, floor := range map[string]int{threeWithVolumes: 2, oneAtATime: 2, oneExtra: 3} {
+		for _, command := range []string{"v1", "v3"} {
+			w := newTrafficWorld(t, fields, "")
+			w.failIn("v2", 5)
+			w.playLines(trialUpdate)
+			w.serve(80)
+			w.wantVerdict(VerdictFailed, "5xx")
+			for _, i := range w.web().sortedInstances() {
+				if w.commandOf(i) == "v1" && i.Running() {
+					w.playLines("is " + w.names[i.Task] + " FAILED") // it returns with the rejected version
+				}
+			}
+			w.serve(60)
+
+			w.playLines(`change /web force :: {"cmd":"` + command + `"}`)
+			for range 120 {
+				w.serve(1)
+				if n := countInstances(w.web().ready, w.web().sortedInstances()); n < floor {
+					t.Fatalf("%s: got %d ready instances, want at least %d", fields, n, floor)
+				}
+			}
+			w.wantVerdict(VerdictStable, "")
+		}
+	}
+}
+
+func TestRejectedVersionDoesNotSpreadWhenItsNodeIsDrained(t *testing.T) {
+	w := newTrafficWorld(t, `"mode":"global"`, "")
+	w.failIn("v2", 5)
+	w.playLines(trialUpdate)
+	w.serve(80)
+	w.wantRunning("v2 v1 v1")
+
+	w.playLines("drain a")
+	w.serve(60)
+	for _, i := range w.web().sortedInstances() {
+		if i.Host != "a" && w.commandOf(i) != "v1" {
+			t.Errorf("%s runs %s, want v1", i.Host, w.commandOf(i))
+		}
+	}
+}
+
 func TestErrorsRollBackBeforeTheDeadline(t *testing.T) {
 	for _, limit := range []string{"1h", "12s"} {
 		w := newTrafficWorld(t, oneAtATime, "")

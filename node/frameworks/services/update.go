@@ -85,6 +85,9 @@ func (u updater) replace(c *census) (killed bool) {
 func (u updater) replaceOutdated(c *census, b *budget) {
 	pulls := max(b.spare, 0) + pullAhead
 	for _, i := range c.firstToKill(u.Service, c.outdated) {
+		if u.outlivesRejection(i) {
+			continue
+		}
 		if u.ready(i) {
 			pulls--
 		}
