@@ -100,6 +100,7 @@ var Kinds = []Kind{
 	{Pattern: "cluster-network/ingress/certificates.json", Protection: Checksum},
 	{Pattern: "cluster-network/ingress/acme-failures.json", Protection: Checksum},
 	{Pattern: "cluster-network/ingress/login.json", Protection: Checksum},
+	{Pattern: "cluster-network/ingress/passwords.json", Protection: Checksum},
 
 	// These are verified by a digest or rewritten when they are used.
 	{Pattern: "agent/checkpoint/essentials"},

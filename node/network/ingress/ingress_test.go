@@ -14,7 +14,9 @@ import (
 )
 
 func TestRemoveDeletesOnlyItsOwnFiles(t *testing.T) {
-	own := []string{certs.File, "." + certs.File + "-123", "acme-failures.json", login.File, proxy.StatusFile}
+	own := []string{
+		certs.File, "." + certs.File + "-123", certs.PasswordsFile, "acme-failures.json", login.File, proxy.StatusFile,
+	}
 	own = append(own, "access-logs/web/access.log")
 	for _, others := range [][]string{nil, {"shop.crt", "shop.key", "certs/blog.key"}} {
 		networkDir := t.TempDir()

@@ -161,15 +161,18 @@ func (s *Syncer) secretProblem(host string, c *Certificate, now time.Time) error
 func (s *Syncer) passwordProblems() (problems []error) {
 	for _, name := range slices.Sorted(maps.Keys(s.secrets.passwords)) {
 		effect := "deny all requests"
-		if s.written.Passwords[name] != "" {
+		if s.passwords[name] != "" {
 			effect = "keep their previous passwords"
 		}
 
 		reason := s.shared.Failures[passwordKeys+name].Reason
 		if s.restricted {
 			reason = errWorker.Error()
-		} else if reason == "" && s.written.Passwords[name] == "" {
+		} else if reason == "" && s.shared.Passwords[name] == "" {
 			reason = "this node has not received the secret yet"
+		} else if reason == "" && s.passwords[name] != s.shared.Passwords[name] {
+			effect = "deny all requests"
+			reason = "this node failed to save the secret"
 		}
 		if reason != "" {
 			err := fmt.Errorf("the routes with the passwordSecret %s %s: %s", name, effect, reason)

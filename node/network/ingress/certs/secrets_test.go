@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/isolate/lib/durable"
 	"muster/node/feature/featuretest"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
@@ -112,8 +115,10 @@ func TestNodeFollowsSecretsAndKeepsTheLastGoodOnes(t *testing.T) {
 		want := func(pair, passwords string) {
 			t.Helper()
 			saved, err := readBundle(n.cfg.Dir)
-			if err != nil || saved.PEM["secret/a.test"] != pair || saved.Passwords["/shop/users"] != passwords {
-				t.Errorf("the node has other secrets, such as the passwords %q: %v", saved.Passwords, err)
+			files, filesErr := LoadPasswords(n.cfg.Dir)
+			err = errors.Join(err, filesErr)
+			if err != nil || saved.PEM["secret/a.test"] != pair || files["/shop/users"] != passwords {
+				t.Errorf("the node has other secrets, such as the passwords %q: %v", files, err)
 			}
 		}
 		change := func(edit func(Secrets)) {
@@ -135,6 +140,24 @@ func TestNodeFollowsSecretsAndKeepsTheLastGoodOnes(t *testing.T) {
 			want(pair, passwords)
 			n.wantProblems()
 		}
+
+		// A full disk must not preserve a removed password.
+		t.Cleanup(func() { writeFile = durable.WriteFile })
+		writeFile = func(string, []byte, fs.FileMode) error {
+			return &fs.PathError{Op: "write", Path: "temporary", Err: syscall.ENOSPC}
+		}
+		setPasswords := func(text string) {
+			change(func(s Secrets) {
+				s.AddCertificate("a.test", pair)
+				s.AddPasswords("/shop/users", text)
+			})
+		}
+		setPasswords("third")
+		want(pair, "")
+		n.wantProblems(PasswordsFile+": no space left", "deny all requests: this node failed to save")
+		writeFile = durable.WriteFile
+		setPasswords("second")
+		want(pair, "second")
 
 		change(func(s Secrets) {
 			s.FailCertificate("a.test", errors.New("locked"))

@@ -30,7 +30,7 @@ type Bundle struct {
 	// PEM holds each certificate chain together with its private key. Map keys start with the certificate's source,
 	// such as "acme/".
 	PEM map[string]string `json:"pem,omitempty"`
-	// Passwords holds the htpasswd files of the routes, by the name of their secret.
+	// Passwords holds the htpasswd files of the routes, by the name of their secret. Nodes store it in PasswordsFile.
 	Passwords map[string]string `json:"passwords,omitempty"`
 	// Failures explains the missing entries. Nodes do not store it.
 	Failures map[string]Failure `json:"failures,omitempty"`
@@ -45,7 +45,6 @@ type Certificate struct {
 // Set is a collection of parsed certificates, indexed by host name. It is immutable, and the zero value is empty.
 type Set struct {
 	Thumbprint string
-	Passwords  map[string]string         // see Bundle
 	byName     map[string][]*Certificate // by DNS name, which may be a wildcard; most recently issued first
 }
 
@@ -72,7 +71,7 @@ func readBundle(dir string) (b Bundle, err error) {
 // parse converts a Bundle to a Set. It skips entries that cannot be parsed, and their hosts are later reported as
 // having no certificate.
 func (b Bundle) parse() *Set {
-	s := &Set{Thumbprint: b.Thumbprint, Passwords: b.Passwords, byName: map[string][]*Certificate{}}
+	s := &Set{Thumbprint: b.Thumbprint, byName: map[string][]*Certificate{}}
 	parsed := map[string]tls.Certificate{} // thousands of hosts may share the certificate of a secret
 	for key, text := range b.PEM {
 		pair, found := parsed[text]

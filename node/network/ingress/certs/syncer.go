@@ -2,7 +2,6 @@ package certs
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,7 +28,7 @@ const (
 
 // Config configures a Syncer.
 type Config struct {
-	Dir     string // receives File and failuresFile
+	Dir     string // receives File, PasswordsFile and failuresFile
 	FileDir string // holds the operator's certificates [none]
 	ACME    ACME
 
@@ -61,11 +60,12 @@ type Syncer struct {
 	// Owned by Run.
 	hosts      map[string]route.CertificateSource
 	secrets    secretNames
-	request    Request // the next request to the leader; Files and Ordered are kept between requests
-	shared     Bundle  // the certificates last received from the leader
-	written    Bundle  // the certificates last written to disk
-	set        *Set    // written, parsed
-	restricted bool    // from the latest response
+	request    Request           // the next request to the leader; Files and Ordered are kept between requests
+	shared     Bundle            // the certificates last received from the leader
+	written    Bundle            // the certificates last written to disk
+	set        *Set              // written, parsed
+	passwords  map[string]string // the content of PasswordsFile
+	restricted bool              // from the latest response
 	ordering   bool
 	schedule   *scheduleState
 
@@ -161,7 +161,11 @@ func (s *Syncer) restore() {
 		s.log.Warn("replacing damaged ingress certificates", "err", err)
 	}
 	s.written, s.set = b, b.parse()
-	s.shared = Bundle{Thumbprint: b.Thumbprint, PEM: map[string]string{}, Passwords: b.Passwords}
+	s.passwords, err = LoadPasswords(s.cfg.Dir)
+	if err != nil {
+		s.log.Warn("replacing the damaged passwords of routes", "err", err)
+	}
+	s.shared = Bundle{Thumbprint: b.Thumbprint, PEM: map[string]string{}, Passwords: s.passwords}
 	for key, text := range b.PEM {
 		if name, ok := strings.CutPrefix(key, localFileKeys); ok {
 			s.request.Files[name] = text
@@ -222,6 +226,9 @@ func (s *Syncer) sync(ctx context.Context) Response {
 			s.shared = *response.Bundle
 		}
 	}
+	if err := s.writePasswords(); err != nil {
+		problems = append(problems, fmt.Errorf("failed to save the passwords: %w", err))
+	}
 	if err := s.write(); err != nil {
 		problems = append(problems, fmt.Errorf("failed to save the certificates: %w", err))
 	}
@@ -232,19 +239,15 @@ func (s *Syncer) sync(ctx context.Context) Response {
 // write saves the certificates for the proxy to load. It includes this node's own certificate files directly, so that
 // they are served even without a leader.
 func (s *Syncer) write() error {
-	b := Bundle{Thumbprint: s.shared.Thumbprint, PEM: map[string]string{}, Passwords: s.shared.Passwords}
+	b := Bundle{Thumbprint: s.shared.Thumbprint, PEM: map[string]string{}}
 	maps.Copy(b.PEM, s.shared.PEM)
 	for name, text := range s.request.Files {
 		b.PEM[localFileKeys+name] = text
 	}
-	sameFiles := maps.Equal(b.PEM, s.written.PEM) && maps.Equal(b.Passwords, s.written.Passwords)
-	if sameFiles && b.Thumbprint == s.written.Thumbprint {
+	if maps.Equal(b.PEM, s.written.PEM) && b.Thumbprint == s.written.Thumbprint {
 		return nil
 	}
-	data, err := json.Marshal(b)
-	if err == nil {
-		err = durable.WriteFile(filepath.Join(s.cfg.Dir, File), data, 0o600)
-	}
+	err := s.save(File, b)
 	if err == nil {
 		s.written, s.set = b, b.parse()
 	}
@@ -320,5 +323,9 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 
 // DeleteSaved deletes the files that a Syncer has written to dir.
 func DeleteSaved(dir string) error {
-	return errors.Join(durable.Remove(filepath.Join(dir, File)), durable.Remove(filepath.Join(dir, failuresFile)))
+	var errs []error
+	for _, name := range []string{File, PasswordsFile, failuresFile} {
+		errs = append(errs, durable.Remove(filepath.Join(dir, name)))
+	}
+	return errors.Join(errs...)
 }

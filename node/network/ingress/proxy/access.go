@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"errors"
 	"math"
 	"net/http"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
 	"muster/node/netmap/route"
@@ -33,13 +35,20 @@ func (p *Proxy) admit(x *exchange) bool {
 
 // authenticate sets x.user if the route requires a password or a login. If it returns false, it has responded.
 func (p *Proxy) authenticate(x *exchange) bool {
-	if x.route.Login != "" {
+	switch {
+	case x.route.Login == "" && x.route.PasswordSecret == "":
+		return true
+	case p.isReadOnly(p.cfg.Dir): // the daemon can neither update nor delete the files with users and passwords
+		errorPage(x, http.StatusServiceUnavailable, "The ingress cannot check your credentials.")
+		return false
+	case x.route.Login != "":
 		return p.requireSession(x)
 	}
-	if x.route.PasswordSecret != "" {
-		return p.passwords.authenticate(x)
-	}
-	return true
+	return p.passwords.authenticate(x)
+}
+
+func isOnReadOnlyFileSystem(dir string) bool {
+	return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS)
 }
 
 // evadesProtection reports whether a path has matched a route only because of its spelling, while a backend could take

@@ -43,8 +43,8 @@ func (w *watchedFiles) problems() (out []string) {
 	return out
 }
 
-// watchFiles loads the network map and the certificates, and reloads them in the background when they change. If a file
-// cannot be read, the proxy keeps using the previous content.
+// watchFiles loads the network map and the certificates, and reloads them in the background when they change. If one of
+// them cannot be read, the proxy keeps using the previous content. It does not keep previous users or passwords.
 func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 	w := &watchedFiles{changed: make(chan struct{}, 1), errors: map[string]error{}}
 	loadMap := func() error {
@@ -59,8 +59,12 @@ func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 		set, err := certs.Load(p.cfg.Dir)
 		if err == nil {
 			p.certificates.Store(set)
-			p.passwords.load(set.Passwords)
 		}
+		return err
+	}
+	loadPasswords := func() error {
+		texts, err := certs.LoadPasswords(p.cfg.Dir)
+		p.passwords.load(texts)
 		return err
 	}
 	if err := p.watchFile(ctx, w, p.cfg.MapDir, netmap.File, loadMap); err != nil {
@@ -71,6 +75,9 @@ func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 		return nil, errors.New(problems[0])
 	}
 	if err := p.watchFile(ctx, w, p.cfg.Dir, login.File, p.loadLogins); err != nil {
+		return nil, err
+	}
+	if err := p.watchFile(ctx, w, p.cfg.Dir, certs.PasswordsFile, loadPasswords); err != nil {
 		return nil, err
 	}
 	return w, p.watchFile(ctx, w, p.cfg.Dir, certs.File, loadCertificates)
@@ -96,7 +103,8 @@ func (p *Proxy) watchFile(ctx context.Context, w *watchedFiles, dir, name string
 			case <-events.Errors: // the event queue overflowed, so a change may have been missed
 				w.loaded(name, load())
 			case e := <-events.Events:
-				revoked := name == login.File && e.Has(fsnotify.Remove) // the daemon deletes it if it is outdated
+				// The daemon deletes these files if they are outdated.
+				revoked := (name == login.File || name == certs.PasswordsFile) && e.Has(fsnotify.Remove)
 				if filepath.Base(e.Name) == name && (e.Has(netmap.Changes) || revoked) {
 					w.loaded(name, load())
 				}

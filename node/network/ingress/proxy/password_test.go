@@ -3,7 +3,10 @@ package proxy
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +17,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"muster/node/netmap"
+	"muster/node/netmap/route"
 	"muster/node/network/ingress/certs"
 )
 
@@ -36,7 +40,7 @@ func TestPasswordProtectsRoute(t *testing.T) {
 	}
 	setFile := func(text, credentials, want string) {
 		t.Helper()
-		r.writeJSON(certs.File, certs.Bundle{Passwords: map[string]string{"/shop/users": text}})
+		r.writeJSON(certs.PasswordsFile, map[string]string{"/shop/users": text})
 		await(t, want, func() bool { return responds(credentials, want) })
 	}
 
@@ -60,6 +64,29 @@ func TestPasswordProtectsRoute(t *testing.T) {
 
 	setFile(passwordLine(t, "alice", "three"), "alice:one@", "401")
 	setFile("alice:three", "alice:three@", "503")
+
+	setFile(passwordLine(t, "alice", "four"), "alice:four@", "200")
+	if err := os.Remove(filepath.Join(r.dir, certs.PasswordsFile)); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the deleted passwords to be denied", func() bool { return responds("alice:four@", "503") })
+}
+
+func TestReadOnlyDiskDeniesOnlyRoutesWithCredentials(t *testing.T) {
+	p := &Proxy{passwords: newPasswords(), isReadOnly: func(string) bool { return true }}
+	p.passwords.load(map[string]string{"/users": passwordLine(t, "alice", "one")})
+	for name, options := range map[string]route.Options{
+		"open": {}, "password": {PasswordSecret: "/users"}, "login": {Login: "/shop"},
+	} {
+		response, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		request.SetBasicAuth("alice", "one")
+		x := &exchange{ResponseWriter: response, request: request, route: &pool{}}
+		x.route.Options = options
+		admitted := p.authenticate(x)
+		if admitted != (name == "open") || (!admitted && response.Code != http.StatusServiceUnavailable) {
+			t.Errorf("%s: got %v and the status %d", name, admitted, response.Code)
+		}
+	}
 }
 
 // slowPasswords has the files /a and /b. Each check takes a second, and its password is appended to checked.

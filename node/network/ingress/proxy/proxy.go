@@ -70,6 +70,7 @@ type Proxy struct {
 	selfSigned   func() (*tls.Certificate, error)
 	limiters     rateLimiters
 	passwords    *passwords
+	isReadOnly   func(dir string) bool // replaced in tests
 
 	server     *http.Server
 	parking    *parkingLot
@@ -98,6 +99,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	p.accessLog = accesslog.NewWriter(accesslog.Dir(cfg.Dir), logger)
 	p.counter = newRequestCounter()
 	p.passwords = newPasswords()
+	p.isReadOnly = isOnReadOnlyFileSystem
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
 	p.logins.Store(newLoginState(login.State{}))
