@@ -51,23 +51,32 @@ func isOnReadOnlyFileSystem(dir string) bool {
 	return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS)
 }
 
+// hasOtherProtectedRoute reports whether a host has a protected route besides the matched one.
+func (t *table) hasOtherProtectedRoute(host string, matched *pool) bool {
+	return slices.ContainsFunc(t.servingPools(host), func(p *pool) bool { return p != matched && p.IsProtected() })
+}
+
 // evadesProtection reports whether a path has matched a route only because of its spelling, while a backend could take
-// it for that of another, protected route. Some backends ignore case. They resolve ".." in too many ways to list, and
-// browsers never send it, so it always counts.
+// it for that of another, protected route. Some backends ignore case or a final newline. They resolve ".." in too many
+// ways to list, and browsers never send it, so it always counts.
 func (t *table) evadesProtection(host string, u *url.URL, matched *pool) bool {
-	pools := t.servingPools(host)
-	if !slices.ContainsFunc(pools, func(p *pool) bool { return p != matched && p.IsProtected() }) {
+	if !t.hasOtherProtectedRoute(host, matched) {
 		return false
 	}
 
-	moreSpecific := pools[:slices.Index(pools, matched)]
 	for _, lenient := range slices.Concat(lenientPaths(u.Path), lenientPaths(decodeExceptSlashes(u))) {
 		if strings.Contains(lenient+"/", "/../") {
 			return true
 		}
-		lenient = strings.ToLower(cleanPath(lenient))
-		for _, p := range moreSpecific {
-			if p.IsProtected() && hasPathPrefix(lenient, strings.ToLower(p.Path)) {
+		lenient = strings.ToLower(cleanPath(strings.TrimSpace(lenient)))
+		for _, p := range t.servingPools(host) {
+			if !hasPathPrefix(lenient, strings.ToLower(strings.TrimPrefix(p.Path, route.ExactPath))) {
+				continue
+			}
+			if p == matched {
+				break
+			}
+			if p.IsProtected() {
 				return true
 			}
 		}
@@ -75,7 +84,18 @@ func (t *table) evadesProtection(host string, u *url.URL, matched *pool) bool {
 	return false
 }
 
-var hostInPath = regexp.MustCompile(`//+[^/]*`)
+// deletePathOverrides deletes the headers with which a client can change the path that some backends serve. IIS and PHP
+// frameworks replace the path, and Gunicorn removes SCRIPT_NAME from its start.
+func deletePathOverrides(h http.Header) {
+	for name := range h {
+		switch strings.Map(foldHeaderRune, name) {
+		case "x-original-url", "x-rewrite-url", "script-name":
+			delete(h, name)
+		}
+	}
+}
+
+var hostInPath = regexp.MustCompile(`^//+[^/]*`)
 
 // lenientPaths returns a path as backends see it that drop ";" parameters, accept backslashes, or take "//x/admin" for
 // the path /admin on the host x.

@@ -87,6 +87,7 @@ func TestProtectedPathCannotBeReachedThroughAnOpenRoute(t *testing.T) {
 		"/x/../Admin": "400", "/admin/health/..;/users": "400",
 		"/;%2Fx/admin": "400", "/;%5Cx/admin": "400", "/%5C;x%5Cadmin": "400", "/x%2Fy/../ADMIN": "400",
 		"/admin/health/../users//../health": "400", "/a..b//c": "200",
+		"/admin%0A": "400", "/admin/health%2Fx": "400", "/admin/health/a%2Fb": "200", "/admin%20guide": "200",
 	} {
 		request := &http.Request{URL: &url.URL{Scheme: "http", Host: "a.test", Opaque: path}}
 		if got := responseText(r.client.Do(request)); !strings.HasPrefix(got, want) {
@@ -153,9 +154,69 @@ func TestProtectedPathCannotHideBehindAHost(t *testing.T) {
 		service(netmap.Route{Host: "a.test"}, b),
 		service(netmap.Route{Host: "a.test", Path: "/admin", Options: allowing("192.0.2.0/24")}, b))
 
-	for path, want := range map[string]string{"//x/admin": "400", "///x/admin/y": "400", "//x/y": "200"} {
+	for path, want := range map[string]string{
+		"//x/admin": "400", "///x/admin/y": "400", "//x//admin": "400", "//x/y": "200",
+	} {
 		if got := r.get("http://a.test" + path); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got %q, want %s", path, got, want)
+		}
+	}
+}
+
+func TestOpenPathsBelowAProtectedRouteAreServed(t *testing.T) {
+	b := namedBackend(t, "served")
+	r := newRig(t,
+		service(netmap.Route{Host: "a.test", Options: allowing("192.0.2.0/24")}, b),
+		service(netmap.Route{Host: "a.test", Path: "/Public"}, b),
+		service(netmap.Route{Host: "a.test", Path: "/api/hooks"}, b),
+		service(netmap.Route{Host: "a.test", Path: "=/exact/"}, b))
+
+	for path, want := range map[string]string{
+		"/Public": "200", "/Public//x": "200", "/Public/a%2Fb;c": "200", "/api/hooks/": "200", "/exact/": "200",
+		"/Public%2Fx": "400",
+	} {
+		if got := r.get("http://a.test" + path); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %s", path, got, want)
+		}
+	}
+}
+
+func TestPathOverridesAreDeletedOnlyNextToAProtectedRoute(t *testing.T) {
+	b := serverBackend(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body) // the trailers follow the body
+		fmt.Fprint(w, strings.Count(fmt.Sprint(r.Header, r.Trailer), "/admin"))
+	})
+	r := newRig(t,
+		service(netmap.Route{Host: "a.test"}, b),
+		service(netmap.Route{Host: "a.test", Path: "/admin", Options: allowing("192.0.2.0/24")}, b),
+		service(netmap.Route{Host: "open.test"}, b))
+
+	overrides := http.Header{"X-Original-Url": {"/admin"}, "X_rewrite_url": {"/admin"}, "Script_name": {"/admin"}}
+	for host, want := range map[string]string{"a.test": "200 0", "open.test": "200 6"} {
+		request := &http.Request{
+			Method: http.MethodPost, URL: &url.URL{Scheme: "http", Host: host}, Header: overrides, Trailer: overrides,
+			Body: io.NopCloser(strings.NewReader("body")),
+		}
+		if got := responseText(r.client.Do(request)); got != want {
+			t.Errorf("%s: got %q, want %q", host, got, want)
+		}
+	}
+}
+
+func TestHostThatHidesAnotherIsRejected(t *testing.T) {
+	b := namedBackend(t, "served")
+	r := newRig(t,
+		service(netmap.Route{Host: route.AnyHost}, b),
+		service(netmap.Route{Host: "*.a.test"}, b),
+		service(netmap.Route{Host: "admin.a.test", Options: allowing("192.0.2.0/24")}, b))
+
+	for host, want := range map[string]string{
+		"x,admin.a.test": "400", "x.a.test:80,admin.a.test": "400", "%61dmin.a.test": "400", "ADMIN.a.test.:80": "403",
+		"X_y-1.a.test.:8080": "200", "x.a.test:": "200", "192.0.2.1": "200", "[2001:db8::1]:80": "200",
+	} {
+		request := &http.Request{URL: &url.URL{Scheme: "http", Host: "x.a.test"}, Host: host}
+		if got := responseText(r.client.Do(request)); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %s", host, got, want)
 		}
 	}
 }

@@ -41,6 +41,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		errorPage(w, http.StatusBadRequest, "The request's method or the name of a trailer is invalid.")
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
+	case !hostAndPort.MatchString(r.Host):
+		errorPage(w, http.StatusBadRequest, "The request's host is invalid.")
 	case t.match(host, cleanPath(r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool),
 		t.hasDisguisedTraversal(host, decodeExceptSlashes(r.URL), pool):
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
@@ -49,6 +51,10 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case t.evadesProtection(host, r.URL, pool):
 		errorPage(w, http.StatusBadRequest, "The path is ambiguous, because it could lead to a protected route.")
 	default:
+		if t.hasOtherProtectedRoute(host, pool) {
+			deletePathOverrides(r.Header)
+			deletePathOverrides(r.Trailer)
+		}
 		p.serveRoute(&exchange{ResponseWriter: w, request: r, route: pool, from: p.originOf(r), began: time.Now()})
 	}
 }
@@ -91,6 +97,10 @@ func hasInvalidToken(r *http.Request) bool {
 func isToken(text string) bool {
 	return text != "" && strings.Trim(text, base64URL+"!#$%&'*+.^`|~") == ""
 }
+
+// hostAndPort matches a name or an IP address with an optional port. http.Server accepts more, but backends could take
+// "open.test:80,protected.test" for a list of hosts, or "open.test:80/admin?" for the start of a URL.
+var hostAndPort = regexp.MustCompile(`^([-\w.]*|\[[-\w.:%]+\])(:\d*)?$`)
 
 // invalidInPath matches the characters that net/url does not accept in an encoded path.
 var invalidInPath = regexp.MustCompile(`[^-\w.~!$&'()*+,;=:@\[\]%/]+`)
