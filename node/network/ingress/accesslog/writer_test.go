@@ -220,6 +220,40 @@ func TestLogsStayWithinTheirShares(t *testing.T) {
 	}
 }
 
+func TestLogThatCannotBeRotatedStopsGrowing(t *testing.T) {
+	dir := Dir(t.TempDir())
+	w := newWriter(dir, "/shop/web")
+	w.store.budget.service = 100 << 10
+	logRequests(w, "/shop/web", 1)
+	path := filepath.Join(dir, dirName("/shop/web"), fileName)
+	for n := 1; n <= rotatedFiles; n++ {
+		if err := os.MkdirAll(fmt.Sprintf("%s.%d/obstacle", path, n), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	logRequests(w, "/shop/web", 3000)
+	data, err := os.ReadFile(path)
+	if err != nil || len(data) > 100<<10 || len(w.Problems()) == 0 {
+		t.Errorf("the log has %d bytes and the problems %q: %v", len(data), w.Problems(), err)
+	}
+}
+
+func TestServicesWithSimilarIDsHaveSeparateLogs(t *testing.T) {
+	long := "/" + strings.Repeat("x", 200)
+	ids := []string{"/shop/web", "/shop_web", long + "/a", long + "b/a"}
+	dir := Dir(t.TempDir())
+	w := newWriter(dir, ids...)
+	for _, id := range ids {
+		logRequests(w, id, 1)
+	}
+	for _, id := range ids {
+		if lines := readAll(t, dir, id).Lines; len(lines) != 1 {
+			t.Errorf("%s has the lines %q, want only its own", id, lines)
+		}
+	}
+}
+
 func TestLogLastsAsLongAsItsService(t *testing.T) {
 	dir := Dir(t.TempDir())
 	w := newWriter(dir, "/shop/web")
