@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -16,6 +17,9 @@ import (
 func downloadIngressCAs(ctx context.Context, nodes *client.Client) ([]byte, error) {
 	var ca certs.CAView
 	err := nodes.SendJSON(ctx, http.MethodGet, certs.CAPath, nil, &ca)
+	if cli.HasStatus(err, http.StatusNotFound) { // a node of 0.7.0
+		return nil, errors.New("the ingress CA is not available until the nodes are upgraded to 0.8.0")
+	}
 	return []byte(ca.PEM), err
 }
 

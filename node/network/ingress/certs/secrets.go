@@ -132,7 +132,7 @@ func (s *Syncer) watchLeader(ctx context.Context, changed chan<- struct{}) {
 	}
 }
 
-var errWorker = errors.New("a worker receives no secrets of routes: give this node the role gateway")
+var errWorker = errors.New("a worker receives no secrets of routes: use a node with the role any, voter or gateway")
 
 // secretProblem reports a host that does not have the current, valid certificate of its secret. c may be nil.
 func (s *Syncer) secretProblem(host string, c *Certificate, now time.Time) error {
