@@ -64,6 +64,7 @@ type (
 		Obstacle    *placement.Obstacle `json:"obstacle,omitempty"`
 		StopWaiting bool                `json:"stopWaiting,omitempty"` // only passed on to -o json
 
+		RetryOf    string            `json:"retryOf,omitempty"`
 		Parameters map[string]string `json:"parameters,omitempty"`
 		After      []jobs.RunRef     `json:"after,omitempty"`
 		Items      jobs.Items        `json:"items,omitzero"`
@@ -83,6 +84,7 @@ type (
 		Tasks    []string `json:"tasks"`
 		Message  string   `json:"message,omitempty"`
 
+		RetryOf    string            `json:"retryOf,omitempty"`
 		Parameters map[string]string `json:"parameters,omitempty"`
 		After      []jobs.RunRef     `json:"after,omitempty"`
 		Items      jobs.Items        `json:"items,omitzero"`

@@ -149,7 +149,7 @@ func (j job) runRows() (rows, notes [][]string) {
 			note(r.ID, fmt.Sprintf("task failed on %s: %s", r.Tasks[n-1].Host, r.Tasks[n-1].Message))
 		}
 		note(r.ID, r.Message)
-		note(r.ID, describeInputs(r.Parameters, r.After))
+		note(r.ID, describeInputs(r.Parameters, r.After, r.RetryOf))
 	}
 	addFinished := func(status string, runs []finishedRun) {
 		for _, r := range runs {
@@ -160,10 +160,10 @@ func (j job) runRows() (rows, notes [][]string) {
 			}
 			rows = append(rows, []string{r.ID, status, output.Since(r.Created.Time), took, tasks})
 			note(r.ID, r.Message)
-			if r.Items.Unfinished != "" {
+			if r.Items.Unfinished != "" && !j.isRetried(r.ID) {
 				note(r.ID, describeUnfinished(j.ID, r.ID, r.Items.Unfinished))
 			}
-			note(r.ID, describeInputs(r.Parameters, r.After))
+			note(r.ID, describeInputs(r.Parameters, r.After, r.RetryOf))
 		}
 	}
 	addFinished(jobs.Success, j.History.Successful)
@@ -174,8 +174,8 @@ func (j job) runRows() (rows, notes [][]string) {
 	return rows, notes
 }
 
-// describeInputs returns a run's parameters, and the runs of its dependencies.
-func describeInputs(values map[string]string, after []jobs.RunRef) string {
+// describeInputs returns a run's parameters, the runs of its dependencies, and the run that it repeats.
+func describeInputs(values map[string]string, after []jobs.RunRef, retryOf string) string {
 	var pairs []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		pairs = append(pairs, fmt.Sprintf("%s=%q", name, values[name]))
@@ -183,5 +183,15 @@ func describeInputs(values map[string]string, after []jobs.RunRef) string {
 	for _, r := range after {
 		pairs = append(pairs, fmt.Sprintf("(after run %s of %s)", r.Run, r.Job))
 	}
+	if retryOf != "" {
+		pairs = append(pairs, fmt.Sprintf("(retry of run %s)", retryOf))
+	}
 	return strings.Join(pairs, " ")
+}
+
+// isRetried reports whether another run has taken over the items of a run.
+func (j job) isRetried(id string) bool {
+	repeats := func(r finishedRun) bool { return r.RetryOf == id }
+	return slices.ContainsFunc(j.History.Successful, repeats) || slices.ContainsFunc(j.History.Failed, repeats) ||
+		slices.ContainsFunc(j.ActiveRuns, func(r run) bool { return r.RetryOf == id })
 }

@@ -36,7 +36,7 @@ func (h *History) index(run string) int {
 }
 
 // addToHistory records a finished run, and evicts the oldest run with the same result if there are too many.
-// Runs that a dependent job still needs are kept.
+// Runs that a dependent job still needs are kept, and so is the retry of a run that is kept.
 func (s *Scheduler) addToHistory(r *run) {
 	j, h := r.job, &r.job.history
 	if r.Result == Success {
@@ -54,7 +54,8 @@ func (s *Scheduler) addToHistory(r *run) {
 			continue
 		}
 		count, items = count+1, items+h.Runs[i].Count
-		if (count > historyLimit || items > maxHistoryItems) && !needed[h.Runs[i].ref()] {
+		excess := count > historyLimit || items > maxHistoryItems
+		if excess && !needed[h.Runs[i].ref()] && !h.hasOriginalOf(h.Runs[i]) {
 			s.evictFromHistory(j, i)
 		}
 	}

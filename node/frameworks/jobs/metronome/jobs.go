@@ -181,7 +181,8 @@ func startRun(r *request) (int, any, error) {
 }
 
 func retryRun(r *request) (int, any, error) {
-	past, err := r.scheduler.Progress(r.jobID(), r.PathValue("run"))
+	id := r.PathValue("run")
+	past, err := r.scheduler.Progress(r.jobID(), r.scheduler.LatestRetry(r.jobID(), id))
 	if err != nil {
 		return 0, nil, err
 	}
@@ -194,7 +195,7 @@ func retryRun(r *request) (int, any, error) {
 	if err := r.checkLimits(r.jobID()); err != nil {
 		return 0, nil, err
 	}
-	run, err := r.scheduler.Retry(r.now, r.jobID(), past.ID)
+	run, err := r.scheduler.Retry(r.now, r.jobID(), id)
 	return http.StatusCreated, r.newRunView(run), err
 }
 

@@ -61,6 +61,7 @@ type finishedView struct {
 	Message  string   `json:"message,omitempty"`  // why it failed
 	ExitCode int      `json:"exitCode,omitempty"` // of the task that Message describes
 
+	RetryOf    string            `json:"retryOf,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"`
 	After      []jobs.RunRef     `json:"after,omitempty"`
 	Items      jobs.Items        `json:"items"`
@@ -78,6 +79,7 @@ type runView struct {
 	Obstacle    *placement.Obstacle `json:"obstacle,omitempty"`
 	StopWaiting bool                `json:"stopWaiting,omitempty"` // a command that waits for the run should fail
 
+	RetryOf    string            `json:"retryOf,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"`
 	After      []jobs.RunRef     `json:"after,omitempty"`
 	Items      jobs.Items        `json:"items"`
@@ -122,7 +124,7 @@ func (r *request) newFinishedViews(all []*jobs.Run, result string) []finishedVie
 			v := finishedView{
 				ID: run.ID, Created: stamp(run.Created), Finished: stamp(run.Completed), Tasks: []string{},
 				Message: run.Message, ExitCode: definition.ExitCode(run.Message), After: run.After,
-				Parameters: r.shownParameters(run.Parameters), Items: run.Items,
+				Parameters: r.shownParameters(run.Parameters), Items: run.Items, RetryOf: run.RetryOf,
 			}
 			for _, t := range run.Tasks {
 				v.Tasks = append(v.Tasks, t.ID)
@@ -153,7 +155,7 @@ func (r *request) newRunView(run jobs.Run) runView {
 	v := runView{
 		ID: run.ID, Job: run.Job, Status: run.Status(), Created: stamp(run.Created), Completed: stamp(run.Completed),
 		Tasks: []taskView{}, Message: run.Message, Obstacle: run.Obstacle, After: run.After,
-		Parameters: r.shownParameters(run.Parameters), Items: run.Items,
+		Parameters: r.shownParameters(run.Parameters), Items: run.Items, RetryOf: run.RetryOf,
 	}
 	for _, t := range run.Tasks {
 		v.Tasks = append(v.Tasks, taskView{
