@@ -238,7 +238,8 @@ func within(above, role string) bool {
 // taskView holds the full details of one task.
 type taskView struct {
 	Row           taskRow         `json:"row"`
-	Task          json.RawMessage `json:"task"` // a v1 API Task
+	Task          json.RawMessage `json:"task"`            // a v1 API Task
+	Ports         []taskPort      `json:"ports,omitempty"` // only while the task is running
 	FrameworkGone bool            `json:"framework_gone,omitempty"`
 }
 
@@ -260,6 +261,9 @@ func (c *cluster) task(q listing.Query) (any, error) {
 		return nil, err
 	}
 	out := taskView{Row: c.row(&found), Task: text, FrameworkGone: true}
+	if found.GetState() == mesos.TaskState_TASK_RUNNING {
+		out.Ports = portsOf(found.Task, c.hostOf(found.agent))
+	}
 	for _, f := range c.Frameworks() {
 		if f.GetFrameworkInfo().GetId().GetValue() == framework {
 			out.FrameworkGone = false
