@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/deploy/e2e"
+	"muster/deploy/e2e/browser"
 	"muster/isolate/isolatetest"
 )
 
@@ -115,6 +116,18 @@ func (o *visitor) managesJob() {
 	o.click("Jobs", "New job")
 	o.plan(job)
 	o.click("Apply", "Run now")
+	o.must(o.WaitForElement("dialog[open]"))
+	var requests int
+	o.must(o.Run(`
+		const original = fetch;
+		let requests = 0;
+		fetch = (...args) => (requests++, original(...args));
+		for (const _ of [1, 2]) document.querySelector("dialog .primary").click();
+		fetch = original;
+		return requests`, &requests))
+	if requests != 1 {
+		o.t.Errorf("two clicks sent %d requests, want 1", requests)
+	}
 	o.must(o.WaitForText("1 succeeded"))
 	o.click("Edit")
 	o.plan(strings.Replace(job, "first", "second", 1))
@@ -134,9 +147,9 @@ func (o *visitor) managesJob() {
 	o.click("Apply")
 	o.must(o.WaitForText("version 4"))
 	o.click("Run now")
-	o.must(o.Fill("textarea[name=DAY]", "monday"))
-	o.click("Start the run")
-	o.must(o.WaitForText("2 succeeded"))
+	o.must(o.Focus("textarea[name=DAY]"))
+	o.must(o.Type("monday" + browser.Enter))
+	o.must(o.WaitForText("2 succeeded", `DAY="monday" TYPE="pdf"`))
 }
 
 func (o *visitor) readsReplacedTasks() {
@@ -150,10 +163,11 @@ func (o *visitor) continuesSweep() {
 	o.click("Jobs", "New job")
 	o.plan(`{"id": "sweep", "run": {"cpus": 0.1, "mem": 32, "count": 5, "parallelism": 1, "maxFailed": 0,
 		"cmd": "echo result; echo seed $MUSTER_TASK_NUMBER >&2; test $MUSTER_TASK_NUMBER != 1"}}`)
-	o.click("Apply", "Run now")
+	o.click("Apply", "Run now", "Start the run")
 	o.must(o.WaitForText("1 of 5 succeeded, 1 failed, 3 unfinished", "Did not run to completion: 2-4", "maxFailed is 0"))
 	o.click("Retry", "Start the retry")
-	o.must(o.WaitForText("0 succeeded, 2 failed"))
+	o.must(o.WaitForText("0 succeeded, 2 failed", "Retry of"))
+	o.must(o.WaitForList("td > button", "Retry")) // only for the second run
 	o.must(o.Run(`document.querySelector(".items a").click()`, nil))
 	o.must(o.WaitForText("result", "seed 1"))
 }

@@ -27,7 +27,10 @@ export function Act(p: Props) {
   const [open, setOpen] = useState(false);
   const [busy, setBusy] = useState(false);
   const [done, setDone] = useState(false);
+  const working = useRef(false); // unlike busy, it takes effect before the next render
   const work = async (form: FormData) => {
+    if (working.current) return;
+    working.current = true;
     setBusy(true);
     try {
       await p.work(form);
@@ -38,6 +41,7 @@ export function Act(p: Props) {
     } catch (e) {
       fail(failureOf(e));
     }
+    working.current = false;
     setBusy(false);
   };
   const kind = p.danger ? "danger" : p.primary ? "primary" : undefined;
@@ -49,7 +53,11 @@ export function Act(p: Props) {
       <button
         class={kind}
         disabled={busy || done || p.disabled}
-        onClick={() => (p.question ? setOpen(true) : void work(new FormData()))}
+        onClick={e => {
+          if (e.detail > 1) return; // the second half of a double click
+          if (p.question) setOpen(true);
+          else void work(new FormData());
+        }}
       >
         {done ? p.after : p.title}
       </button>

@@ -1,6 +1,7 @@
 // Client for the HTTP API of the node that serves the UI.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { drafts } from "./drafts";
+import { Freshness } from "./freshness";
 
 /** Failure is a failed request. Status 0 means that there was no response. */
 export class Failure extends Error {
@@ -160,27 +161,68 @@ export interface Polled<T> {
 /** never is the polling interval for data that does not change. */
 export const never = 2 ** 30;
 
-/** usePoll polls path. A response that equals the previous one does not cause a render. */
-export function usePoll<T>(path: string | null, every = 2000, parse: (text: string) => T = JSON.parse): Polled<T> {
-  const [result, set] = useState<Polled<T> & { path?: string }>({});
-  const last = useRef("");
+/** unresponsive is the reason that is shown if a response is overdue. */
+export const unresponsive = "The cluster is not responding, or the network is down.";
+
+const overdueAfter = 8000; // milliseconds; a node waits 5 s for a leader before it responds
+const pollTimeout = 30_000; // a slow response is awaited for this long
+
+/**
+ * useLoaded calls load periodically, and whenever key or version changes. load gets the previous value, and returns it
+ * if nothing has changed. The result keeps the key that it was loaded for. If it cannot be refreshed, the page says so.
+ */
+export function useLoaded<T>(
+  key: string | null,
+  load: (signal: AbortSignal, previous: T | undefined) => Promise<T>,
+  every: number,
+  version = "",
+): Polled<T> & { key?: string } {
+  const [result, set] = useState<Polled<T> & { key?: string }>({});
+  const latest = useRef(result);
   useEffect(() => {
-    if (path === null) return;
-    last.current = "";
-    return repeat(async signal => {
+    if (key === null) return;
+    const freshness = new Freshness();
+    if (latest.current.key === key && latest.current.value !== undefined) freshness.confirm();
+
+    const stop = repeat(async signal => {
+      const before = latest.current;
+      const overdue = setTimeout(() => freshness.expire(unresponsive), overdueAfter);
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(pollTimeout)]);
       try {
-        const text = await (await request(path, { signal })).text();
-        if (text === last.current) return;
-        last.current = text;
-        set({ path, value: parse(text) });
+        const value = await load(limit, before.value);
+        if (signal.aborted) return;
+        freshness.confirm();
+        if (value !== before.value || before.failure || before.key !== key) latest.current = { key, value };
       } catch (e) {
         if (signal.aborted) return;
-        last.current = "";
-        set(before => ({ ...(before.path === path ? before : { path }), failure: failureOf(e) }));
+        const failure = limit.aborted ? new Failure(0, unresponsive) : failureOf(e);
+        if (isTransient(failure)) freshness.expire(failure.message);
+        else freshness.release(); // a rejection is current information, which the view shows
+        latest.current = before.key === key ? { ...before, failure } : { key, failure };
+      } finally {
+        clearTimeout(overdue);
       }
+      set(latest.current);
     }, every);
-  }, [path, every]);
-  return result.path === path ? result : {};
+    return () => {
+      stop();
+      freshness.release();
+    };
+  }, [key, every, version]);
+  return result;
+}
+
+/** isTransient reports whether the same request may succeed later. */
+export const isTransient = ({ status }: Failure) => status === 0 || status === 429 || status >= 500;
+
+/** usePoll polls path. A response that equals the previous one does not cause a render. */
+export function usePoll<T>(path: string | null, every = 2000, parse: (text: string) => T = JSON.parse): Polled<T> {
+  const load = async (signal: AbortSignal, previous?: { text: string; parsed: T }) => {
+    const text = await (await request(path!, { signal })).text();
+    return text === previous?.text ? previous : { text, parsed: parse(text) };
+  };
+  const { key, value, failure } = useLoaded(path, load, every);
+  return key === path ? { ...(value && { value: value.parsed }), ...(failure && { failure }) } : {};
 }
 
 /** usePollEach polls several paths, one for each node. A path whose request failed has the value undefined. */
@@ -216,36 +258,17 @@ export function useRows<R extends { mark?: string }>(
   every = 2000,
 ): Polled<Rows<R>> & { stale: boolean } {
   const params = new URLSearchParams(Object.entries(query).filter((e): e is [string, string] => !!e[1])).toString();
-  const [result, set] = useState<Polled<Rows<R>> & { params?: string }>({});
-  const rows = useRef<R[]>([]);
-  useEffect(
-    () =>
-      repeat(async signal => {
-        try {
-          const have = rows.current.map(r => r.mark).join(".");
-          const response = (await (
-            await request(`muster/v1/browse/${what}?${params}${have && "&have=" + have}`, { signal })
-          ).json()) as Rows<R | number>;
-          const next = response.rows.map(r => (typeof r === "number" ? rows.current[r]! : r));
-          const same = next.length === rows.current.length && next.every((r, i) => r === rows.current[i]);
-          if (!same) rows.current = next;
-          set(before => {
-            const was = before.value;
-            if (
-              same &&
-              was &&
-              !before.failure &&
-              before.params === params &&
-              JSON.stringify({ ...was, rows: [] }) === JSON.stringify({ ...response, rows: [] })
-            )
-              return before;
-            return { params, value: { ...response, rows: rows.current } };
-          });
-        } catch (e) {
-          if (!signal.aborted) set(before => ({ ...before, failure: failureOf(e) }));
-        }
-      }, every),
-    [what, params, every],
-  );
-  return { ...result, stale: result.params !== params };
+  const path = `muster/v1/browse/${what}?${params}`;
+  const load = async (signal: AbortSignal, previous?: Rows<R>): Promise<Rows<R>> => {
+    const known = previous?.rows ?? [];
+    const have = known.map(r => r.mark).join(".");
+    const response = await get<Rows<R | number>>(path + (have && "&have=" + have), signal);
+    const rows = response.rows.map(r => (typeof r === "number" ? known[r]! : r));
+    if (rows.length !== known.length || rows.some((r, i) => r !== known[i])) return { ...response, rows };
+
+    const sameCounts = JSON.stringify({ ...previous, rows: [] }) === JSON.stringify({ ...response, rows: [] });
+    return previous && sameCounts ? previous : { ...response, rows: known };
+  };
+  const { key, ...result } = useLoaded(path, load, every);
+  return { ...result, stale: key !== path };
 }

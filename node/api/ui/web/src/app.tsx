@@ -10,6 +10,7 @@ import { Nodes } from "./fleet/nodes";
 import { Rollouts } from "./fleet/rollouts";
 import { taskName } from "./format";
 import { Frameworks, OneFramework } from "./frameworks";
+import { useOutdated, type Outdated } from "./freshness";
 import { IdentityContext, SignIn, useIdentity, type Identity } from "./identity";
 import { IngressLogin, ingressLoginPage } from "./ingresslogin";
 import { Navigation } from "./navigation";
@@ -156,27 +157,40 @@ function Page() {
     return () => void (document.title = "muster");
   }, [address]);
   const { value: overview } = health.cluster;
-  const failure = health.cluster.failure;
+  const outdated = useOutdated();
   return (
     <>
       <a class="skip" href="#main" onClick={e => (e.preventDefault(), main.current?.focus())}>
         Skip to content
       </a>
       <Navigation page={path[0] ?? ""} overview={overview} problems={health.count} />
-      <main id="main" tabIndex={-1} ref={main}>
-        {(failure || overview?.old) && (
-          <p class="reason bad" role="alert">
-            {failure?.message ?? (
-              <>
-                The cluster has no leader. Tasks keep running. Showing data from <Clock at={overview!.old!} />.{" "}
-                <a href="#/quorum">View the quorum</a>
-              </>
-            )}
-          </p>
-        )}
+      <main id="main" class={outdated && "outdated"} tabIndex={-1} ref={main}>
+        <Banner cluster={health.cluster} outdated={outdated} />
         <Guard key={address}>{view(path, health)}</Guard>
       </main>
     </>
+  );
+}
+
+/** Banner says why the page does not show the cluster's current state. */
+function Banner({ cluster: { value, failure }, outdated }: { cluster: Health["cluster"]; outdated: Outdated | undefined }) {
+  const leaderless = !failure && value?.old;
+  if (!leaderless && !outdated && !failure) return null;
+  return (
+    <p class="reason bad banner" role="alert">
+      {leaderless ? (
+        <>
+          The cluster has no leader. Tasks keep running. Showing data from <Clock at={leaderless} />.{" "}
+          <a href="#/quorum">View the quorum</a>
+        </>
+      ) : outdated ? (
+        <>
+          Data on this page is out of date since <Clock at={outdated.since} />. {outdated.reason}
+        </>
+      ) : (
+        failure?.message
+      )}
+    </p>
   );
 }
 

@@ -1,9 +1,9 @@
 // File browser for a task's sandbox.
-import { useEffect, useState } from "preact/hooks";
-import { request, Failure, failureOf, agentURL } from "./api";
+import { useState } from "preact/hooks";
+import { agentURL, failureOf, get, url, useLoaded, usePoll, type Failure } from "./api";
 import { bytes } from "./format";
-import { download, Text } from "./output";
-import { Ago, Problem } from "./parts";
+import { download, OutputBox, visibleText } from "./output";
+import { Ago, Loading, Problem } from "./parts";
 
 interface File {
   path: string;
@@ -30,22 +30,17 @@ export function Files({ agent, root }: { agent: string; root: string }) {
 function Directory({ agent, root }: { agent: string; root: string }) {
   const [below, go] = useState("");
   const [shown, show] = useState<string>();
-  const [files, setFiles] = useState<File[]>();
-  const [failure, fail] = useState<Failure>();
-  useEffect(() => {
-    const stop = new AbortController();
-    request(agentURL(agent, `files/browse?${new URLSearchParams({ path: root + below })}`), { signal: stop.signal })
-      .then(async r => {
-        setFiles((await r.json()) as File[]);
-        fail(undefined);
-      })
-      .catch(e => stop.signal.aborted || fail(failureOf(e)));
-    return () => stop.abort();
-  }, [agent, root, below]);
+  const [downloadFailure, fail] = useState<Failure>();
+  const { value: files, failure } = usePoll<File[]>(agentURL(agent, url("files/browse", { path: root + below })));
+  const previewed = files?.find(f => f.path === shown);
   const nameOf = (f: File) => f.path.split("/").at(-1)!;
   const parts = below.split("/").filter(Boolean);
   return (
     <>
+      <p class="dim">
+        These are the files in the task's sandbox, <code>$MESOS_SANDBOX</code>. To get other files of its container, use{" "}
+        <code>muster task cp</code>.
+      </p>
       <p class="crumbs">
         <button onClick={() => go("")}>sandbox</button>
         {parts.map((p, i) => (
@@ -55,7 +50,8 @@ function Directory({ agent, root }: { agent: string; root: string }) {
           </>
         ))}
       </p>
-      <Problem failure={failure} />
+      <Problem failure={failure ?? downloadFailure} />
+      {!files && !failure && <Loading />}
       {files?.length === 0 && <p class="none">This directory is empty.</p>}
       <div class="scroll">
         <table>
@@ -94,9 +90,25 @@ function Directory({ agent, root }: { agent: string; root: string }) {
           </tbody>
         </table>
       </div>
-      {shown && (
-        <Text key={shown} agent={agent} path={`${root}${below}/${shown.split("/").at(-1)}`} live label={shown} />
-      )}
+      {previewed && <Preview key={shown} agent={agent} path={`${root}${below}/${nameOf(previewed)}`} of={previewed} />}
+    </>
+  );
+}
+
+const previewBytes = 64 * 1024;
+
+/** Preview shows the end of a file. It never appends to what it has, because a task may overwrite any part. */
+function Preview({ agent, path, of: file }: { agent: string; path: string; of: File }) {
+  const offset = Math.max(0, file.size - previewBytes);
+  const address = agentURL(agent, url("files/read", { path, offset, length: previewBytes }));
+  const load = async (signal: AbortSignal) => (await get<{ data: string }>(address, signal)).data;
+  // The timer catches a change that keeps the size and falls in the same second.
+  const { value, failure } = useLoaded(path, load, 10_000, `${file.size} ${file.mtime}`);
+  return (
+    <>
+      <Problem failure={failure} />
+      {offset > 0 && <p class="dim above">The first {bytes(offset)} are not shown. Use “Download” to get all.</p>}
+      <OutputBox label={file.path} text={visibleText(value ?? "")} empty={value === undefined ? "…" : "The file is empty."} />
     </>
   );
 }

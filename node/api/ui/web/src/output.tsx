@@ -1,13 +1,13 @@
-// Live view of a file in a task's sandbox.
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { request, Failure, failureOf, agentURL, repeat } from "./api";
-import { bytes } from "./format";
-import { escapes, readChunk } from "./logreader";
-import { Problem } from "./parts";
+// Helpers for showing the output and the files of a task.
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { request, agentURL } from "./api";
 import type { ContainerID, Task } from "./types";
 
-const tail = 64 * 1024; // bytes to read initially
-const most = 1 << 20; // maximum number of characters to retain
+// Matches terminal escape sequences for colours and cursor movement.
+const escapes = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-_])/g;
+
+/** visibleText removes the escape sequences from a text. */
+export const visibleText = (text: string) => text.replace(escapes, "");
 
 /** sandboxOf returns the agent's path of a task's sandbox, or of its executor's if the task has none. */
 export function sandboxOf(t: Task): string {
@@ -41,67 +41,6 @@ export function OutputBox({ label, text, empty }: { label: string; text: string;
     >
       {text || <span class="dim">{empty}</span>}
     </pre>
-  );
-}
-
-/** Text follows a file for as long as the task may write to it. */
-export function Text({ agent, path, live, label }: { agent: string; path: string; live: boolean; label: string }) {
-  const [shown, show] = useState<{ text: string; start: number } | undefined>();
-  const [failure, fail] = useState<Failure>();
-  useEffect(() => {
-    let position = -1;
-    let text = "";
-    let start = 0;
-    let decoder = new TextDecoder();
-    show(undefined);
-    const stop = repeat(
-      async signal => {
-        try {
-          if (position < 0) {
-            position = Math.max(0, (await readChunk(agent, path, { length: 0 }, signal)).end - tail);
-          }
-          for (let more = true; more;) {
-            const piece = await readChunk(agent, path, { position, length: tail }, signal);
-            if (text === "" || piece.start !== position) {
-              text = "";
-              start = piece.start;
-              decoder = new TextDecoder();
-            }
-            position = piece.start + piece.data.length;
-            text += decoder.decode(piece.data, { stream: true });
-            if (text.length > most) {
-              const cut = text.indexOf("\n", text.length - most / 2) + 1;
-              start += cut;
-              text = text.slice(cut);
-            }
-            more = piece.data.length > 0 && position < piece.end;
-          }
-          fail(undefined);
-          show(was => (was?.text === text ? was : { text, start }));
-        } catch (e) {
-          if (!signal.aborted) fail(failureOf(e));
-        }
-      },
-      live ? 1000 : 30_000,
-    );
-    return stop;
-  }, [agent, path, live]);
-  if (failure && !shown)
-    return failure.status === 404 ? (
-      <p class="none">No output found. The task has not started, or its node has deleted the output.</p>
-    ) : (
-      <Problem failure={failure} />
-    );
-  return (
-    <>
-      <Problem failure={failure} />
-      {shown && shown.start > 0 && (
-        <p class="dim above">
-          {bytes(shown.start)} of earlier output is not shown. Use “Download” to get all retained output.
-        </p>
-      )}
-      <OutputBox label={label} text={shown?.text.replace(escapes, "") ?? ""} empty={shown ? "The file is empty." : "…"} />
-    </>
   );
 }
 

@@ -22,7 +22,7 @@ import {
   ServiceLink,
   State,
 } from "./parts";
-import type { ContainerID, Resource, Status, Task, TaskView } from "./types";
+import type { ContainerID, Status, Task, TaskPort, TaskView } from "./types";
 import { Counters, UsageCard, useUsage } from "./usage";
 
 const running = ["TASK_RUNNING", "TASK_KILLING"];
@@ -86,7 +86,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
               {!!row.gpus && `, ${row.gpus} GPUs`}
               {!!row.revocable_cpus && <span class="dim"> (revocable CPUs)</span>}
             </Fact>
-            <Fact name="Ports">{ports(task)}</Fact>
+            <Fact name="Ports">{value.ports?.map(p => <PortAddress of={p} />)}</Fact>
             <Fact name="Check">{check(task)}</Fact>
             <Fact name="Image">{task.container?.docker?.image ?? task.container?.mesos?.image?.docker?.name}</Fact>
             <Fact name="User">{task.user}</Fact>
@@ -160,21 +160,16 @@ function by(s: Status): string {
   return s.source ? `${reason}, reported by ${sources[s.source] ?? s.source}` : reason;
 }
 
-function ports(task: Task) {
-  const named = task.discovery?.ports?.ports ?? [];
-  const address = task.statuses?.at(-1)?.container_status?.network_infos?.[0]?.ip_addresses?.[0]?.ip_address;
-  const held = task.resources?.filter((r: Resource) => r.name === "ports").flatMap(r => r.ranges?.range ?? []) ?? [];
-  if (held.length === 0 && named.length === 0) return null;
-  const text = (port: number, name?: string) =>
-    address ? (
-      <a href={`http://${address.includes(":") ? `[${address}]` : address}:${port}/`}>
-        {name ? `${name} ${port}` : port}
-      </a>
-    ) : (
-      `${name ?? ""} ${port}`
-    );
-  if (named.length > 0) return named.map(p => <span class="port">{text(p.number, p.name)}</span>);
-  return held.map(r => <span class="port">{r.begin === r.end ? text(r.begin) : `${r.begin}–${r.end}`}</span>);
+/** PortAddress links a port that a browser may reach. */
+function PortAddress({ of: { name, address, udp, on_node } }: { of: TaskPort }) {
+  const isRange = /-\d+$/.test(address);
+  return (
+    <p class="port">
+      {name} {on_node && !udp && !isRange ? <a href={`http://${address}/`}>{address}</a> : address}
+      {udp && "/udp"}
+      {!on_node && <span class="dim"> (only in its network)</span>}
+    </p>
+  );
 }
 
 function check(task: Task) {
@@ -207,6 +202,9 @@ function Stop({ task, node }: { task: Task; node: string }) {
 const call = (agent: string) => (body: BodyInit, headers: Record<string, string>, signal: AbortSignal) =>
   request(agentURL(agent, "api/v1"), { method: "POST", body, headers, signal });
 
+// The shell starts in the sandbox, because Files lists only that.
+const startShell = 'cd "$MESOS_SANDBOX" 2>/dev/null; export OLDPWD; exec $(command -v bash || command -v sh)';
+
 function Shell({ agent, container }: { agent: string; container: ContainerID }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const box = useRef<HTMLDivElement>(null);
@@ -221,14 +219,7 @@ function Shell({ agent, container }: { agent: string; container: ContainerID }) 
     dialog.current!.showModal();
     import("./terminal.js")
       .then(terminal => {
-        if (!gone)
-          close = terminal.open(
-            box.current!,
-            JSON.parse(id),
-            "exec $(command -v bash || command -v sh)",
-            call(agent),
-            say,
-          );
+        if (!gone) close = terminal.open(box.current!, JSON.parse(id), startShell, call(agent), say);
       })
       .catch(e => say(String(e)));
     return () => {
@@ -247,7 +238,9 @@ function Shell({ agent, container }: { agent: string; container: ContainerID }) 
         onCancel={e => e.preventDefault() /* leave Escape to the shell */}
       >
         <header>
-          <span role="status">{said || "A shell in the task's container. It exits when you close this dialog."}</span>
+          <span role="status">
+            {said || "A shell in the task's container, starting in its sandbox. It exits when you close this dialog."}
+          </span>
           {said && <button onClick={() => setOpen(n => n + 1)}>Reconnect</button>}
           <button onClick={() => dialog.current?.close()}>Close</button>
         </header>

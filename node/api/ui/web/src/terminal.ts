@@ -9,6 +9,10 @@ interface ProcessIO {
   data?: { data?: string };
 }
 
+// A paste is split, because the node limits the size of a record, and the browser the arguments of a call.
+const maxRecordBytes = 16 * 1024;
+const maxRecordsPerRequest = 32;
+
 /** open runs a command and shows it in box until it exits or the returned function is called. */
 export function open(
   box: HTMLElement,
@@ -35,7 +39,13 @@ export function open(
   const id: ContainerID = { value: crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`.replace(".", ""), parent };
   const input = feed(id, send, stop.signal, ended);
   const windowSize = () => ({ rows: term.rows, columns: term.cols });
-  term.onData(text => input.put({ type: "DATA", data: { type: "STDIN", data: encode(text) } }));
+  term.onData(text => {
+    const bytes = new TextEncoder().encode(text);
+    for (let at = 0; at < bytes.length; at += maxRecordBytes) {
+      const data = btoa(String.fromCharCode(...bytes.subarray(at, at + maxRecordBytes)));
+      input.put({ type: "DATA", data: { type: "STDIN", data } });
+    }
+  });
   term.onResize(() =>
     input.put({ type: "CONTROL", control: { type: "TTY_INFO", tty_info: { window_size: windowSize() } } }),
   );
@@ -78,7 +88,7 @@ function feed(
   signal: AbortSignal,
   ended: (why: string) => void,
 ): { begin: () => void; put: (io: object) => void } {
-  let waiting: object[] = [];
+  const waiting: object[] = [];
   let busy = true; // until the container has started
   const turn = async () => {
     busy = true;
@@ -86,9 +96,8 @@ function feed(
       while (waiting.length > 0) {
         const inputs = [
           { type: "CONTAINER_ID", container_id: id },
-          ...waiting.map(io => ({ type: "PROCESS_IO", process_io: io })),
+          ...waiting.splice(0, maxRecordsPerRequest).map(io => ({ type: "PROCESS_IO", process_io: io })),
         ];
-        waiting = [];
         const body = inputs
           .map(i => frame(JSON.stringify({ type: "ATTACH_CONTAINER_INPUT", attach_container_input: i })))
           .join("");
@@ -117,7 +126,6 @@ function feed(
   };
 }
 
-const encode = (text: string) => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 const frame = (text: string) => `${new TextEncoder().encode(text).length}\n${text}`;
 
 /** records parses a RecordIO stream, in which each record is preceded by its length in bytes and a newline. */

@@ -198,7 +198,15 @@ export interface Task {
 export interface TaskView {
   row: TaskRow;
   task: Task;
+  ports?: TaskPort[];
   framework_gone?: boolean;
+}
+
+export interface TaskPort {
+  name?: string;
+  address: string;
+  udp?: boolean;
+  on_node?: boolean;
 }
 
 export interface Usage {

@@ -2,6 +2,7 @@
 import { useMemo } from "preact/hooks";
 import { useRows } from "../api";
 import { number } from "../format";
+import { useOutdated } from "../freshness";
 import { Table, type Column } from "../list";
 import { Ago, Choice, Loading, NodeLink, Problem, Taken } from "../parts";
 import { change, useRoute } from "../route";
@@ -49,10 +50,15 @@ const status: Column<NodeRow>[] = [
   {
     title: "Last contact",
     sort: "last_contact",
-    cell: n =>
-      n.last_contact ? [<Ago at={n.last_contact} />, " ago"] : <span class="dim">{isOffline(n) ? "unknown" : "now"}</span>,
+    cell: n => <LastContact of={n} />,
   },
 ];
+
+function LastContact({ of: n }: { of: NodeRow }) {
+  const outdated = useOutdated();
+  if (n.last_contact) return <>{[<Ago at={n.last_contact} />, " ago"]}</>;
+  return <span class="dim">{isOffline(n) || outdated ? "unknown" : "now"}</span>;
+}
 
 const resources: Column<NodeRow>[] = [
   { title: "Role", sort: "role", cell: n => [n.role, n.self && <span class="tag">this node</span>] },

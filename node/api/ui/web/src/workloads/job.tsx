@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { Act } from "../act";
 import { send, url, usePoll } from "../api";
-import { megabytes, number, secondsOf, span } from "../format";
+import { megabytes, number, plural, secondsOf, span } from "../format";
 import { Table, type Column } from "../list";
 import { Ago, Card, Clock, Fact, Facts, JobLink, Pending, Problem, ProjectFact, Section, State, Tabs } from "../parts";
 import { to, useRoute } from "../route";
@@ -13,7 +13,7 @@ import { Due } from "./jobs";
 import { jobState } from "./jobstate";
 import { job, jobURL } from "./kinds";
 import { Logs, useTasks } from "./logs";
-import type { Items, Job, JobView, PastRun } from "./types";
+import type { Items, Job, JobView, PastRun, RunInputs } from "./types";
 import { Versions } from "./versions";
 
 export function OneJob({ id }: { id: string }) {
@@ -56,26 +56,38 @@ export function OneJob({ id }: { id: string }) {
   );
 }
 
-/** RunNow starts a run. If the job has parameters, it first asks for their values. */
-function RunNow({ of: { id, run } }: { of: Job }) {
+/** submitOnEnter makes Enter submit a text area's form, as in other fields. Shift+Enter starts a new line. */
+function submitOnEnter(e: KeyboardEvent) {
+  if (e.key !== "Enter" || e.shiftKey || e.isComposing) return;
+  e.preventDefault();
+  (e.currentTarget as HTMLTextAreaElement).form?.requestSubmit();
+}
+
+/** RunNow starts a run after a confirmation, which asks for the values of the job's parameters. */
+function RunNow({ of: { id, run, activeRuns } }: { of: Job }) {
   const parameters = Object.entries(run.parameters ?? {});
-  const start = (body?: unknown) => send("POST", jobURL(id, "/runs"), body);
-  if (parameters.length === 0) return <Act primary title="Run now" work={() => start()} />;
   return (
     <Act
       primary
       title="Run now"
-      question={`Parameters of ${id}`}
+      question={`Start a run of ${id}?`}
       sure="Start the run"
-      work={form => start({ parameters: Object.fromEntries(form) })}
+      work={form => send("POST", jobURL(id, "/runs"), { parameters: Object.fromEntries(form) })}
       fields={parameters.map(([name, p]) => (
         <label key={name}>
           <code>{name}</code>
-          <textarea name={name} rows={1} defaultValue={p.default} required={p.default === undefined} />
+          <textarea
+            name={name}
+            rows={1}
+            defaultValue={p.default}
+            required={p.default === undefined}
+            onKeyDown={submitOnEnter}
+          />
         </label>
       ))}
     >
-      The values are stored in the run's history, so do not enter secrets.
+      {activeRuns.length > 0 && <p>The job already has {plural(activeRuns.length, "active run")}.</p>}
+      {parameters.length > 0 && <p>The values are stored in the run's history, so do not enter secrets.</p>}
     </Act>
   );
 }
@@ -169,7 +181,7 @@ function Summary({ view }: { view: JobView }) {
   );
 }
 
-interface Run {
+interface Run extends RunInputs {
   id: string;
   job: string;
   state: string;
@@ -192,6 +204,18 @@ const runColumns: Column<Run>[] = [
   { title: "State", cell: r => <State of={r.state} /> },
   { title: "Duration", figures: true, cell: r => (r.finished ? span(r.finished - r.started) : <Ago at={r.started} />) },
   { title: "Run", minor: true, cell: r => <code>{r.id}</code> },
+  { title: "Retry of", has: r => r.retryOf, cell: r => r.retryOf && <code>{r.retryOf}</code> },
+  {
+    title: "Parameters",
+    has: r => r.parameters,
+    cell: r => (
+      <span class="why">
+        {Object.entries(r.parameters ?? {})
+          .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+          .join(" ")}
+      </span>
+    ),
+  },
   {
     title: "Items",
     has: hasItems,
@@ -220,6 +244,8 @@ const runColumns: Column<Run>[] = [
 
 function Runs({ view: { job: j, mayChange } }: { view: JobView }) {
   const [limit, setLimit] = useState(10);
+  const { successfulFinishedRuns: succeeded, failedFinishedRuns: failed } = j.history;
+  const retried = new Set([...j.activeRuns, ...succeeded, ...failed].map(r => r.retryOf));
   const past = (list: PastRun[], state: string): Run[] =>
     list.map(r => ({
       id: r.id,
@@ -230,7 +256,9 @@ function Runs({ view: { job: j, mayChange } }: { view: JobView }) {
       message: r.message,
       tasks: r.tasks.length,
       items: r.items,
-      mayRetry: mayChange && state === "failed",
+      retryOf: r.retryOf,
+      parameters: r.parameters,
+      mayRetry: mayChange && state === "failed" && !retried.has(r.id),
     }));
   const rows = [
     ...j.activeRuns.map((r): Run => ({
@@ -241,11 +269,11 @@ function Runs({ view: { job: j, mayChange } }: { view: JobView }) {
       message: r.items?.running ? undefined : r.message, // the other items only wait for their turn
       tasks: r.tasks.length,
       items: r.items,
+      retryOf: r.retryOf,
+      parameters: r.parameters,
       mayStop: mayChange,
     })),
-    ...[...past(j.history.successfulFinishedRuns, "succeeded"), ...past(j.history.failedFinishedRuns, "failed")].sort(
-      (a, b) => b.started - a.started,
-    ),
+    ...[...past(succeeded, "succeeded"), ...past(failed, "failed")].sort((a, b) => b.started - a.started),
   ];
   if (rows.length === 0) return <p class="none">This job has not run yet.</p>;
   return (

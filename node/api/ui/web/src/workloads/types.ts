@@ -164,12 +164,26 @@ export interface Job {
     maxRunTimeSeconds?: number;
     parameters?: Record<string, { default?: string }>;
   };
-  activeRuns: { id: string; status: string; createdAt: string; message?: string; tasks: unknown[]; items?: Items }[];
+  activeRuns: ActiveRun[];
   schedules: { id: string; cron: string; timezone: string; enabled: boolean }[];
   history: { lastSkipReason?: string; successfulFinishedRuns: PastRun[]; failedFinishedRuns: PastRun[] };
 }
 
-export interface PastRun {
+export interface RunInputs {
+  retryOf?: string | undefined; // the run whose items this one repeats
+  parameters?: Record<string, string> | undefined;
+}
+
+interface ActiveRun extends RunInputs {
+  id: string;
+  status: string;
+  createdAt: string;
+  message?: string;
+  tasks: unknown[];
+  items?: Items;
+}
+
+export interface PastRun extends RunInputs {
   id: string;
   createdAt: string;
   finishedAt: string;
