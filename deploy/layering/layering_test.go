@@ -67,6 +67,7 @@ var mayImport = map[string][]string{
 	"p2p":                         {"isolate/lib/durable"},
 	"isolate/lib/backoff":         {},
 	"isolate/lib/httpheader":      {},
+	"isolate/lib/nesting":         {},
 	"isolate/lib/magic":           {},
 	"isolate/isolatetest/cputime": {},
 	"p2p/lag":                     {},
@@ -208,13 +209,13 @@ var mayImport = map[string][]string{
 	"node/network/ingress/proxy":         {"node/secrets/routesecret", "node/network/ingress/traffic", "node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
 
 	"node/volumes":                   {"offers/extension/claimvolume", "node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation", "offers/acl"}, // the last import is only for tests
-	"node/volumes/tree":              {},
+	"node/volumes/tree":              {"isolate/lib/nesting"},
 	"node/volumes/backups":           {},
 	"node/volumes/encryption":        {"offers/mesos"},
 	"node/volumes/wire":              {},
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"isolate/isolatetest", "node/volumes/tree"},
-	"node/volumes/archive":           {"node/volumes/tree", "node/volumes/backups"},
+	"node/volumes/archive":           {"isolate/lib/nesting", "node/volumes/tree", "node/volumes/backups"},
 	"node/frameworks/services/mover": {"node/frameworks/storage/transfer", "node/volumes/wire"},
 	"node/volumes/csi/csinode":       {"node/master/agentguard", "offers/mesos", "node/frameworks/definition", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/extension/pool"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/extension/pool"},

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"muster/isolate/lib/magic"
+	"muster/isolate/lib/nesting"
 )
 
 // kinds maps the file name extensions of archives to their expected format. Only files with these extensions are
@@ -150,7 +151,7 @@ func (x *unpacker) tar(r io.Reader) error {
 			return err
 		}
 		if err := x.extractTarMember(h, archive); err != nil {
-			return fmt.Errorf("%q: %w", h.Name, err)
+			return fmt.Errorf("%.200q: %w", h.Name, err)
 		}
 	}
 }
@@ -201,7 +202,7 @@ func (x *unpacker) zip(file *os.File) error {
 	}
 	for _, f := range archive.File {
 		if err := x.extractZipMember(f); err != nil {
-			return fmt.Errorf("%q: %w", f.Name, err)
+			return fmt.Errorf("%.200q: %w", f.Name, err)
 		}
 	}
 	return nil
@@ -262,13 +263,13 @@ func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
 	return f.Mode().Perm()
 }
 
-// localName cleans a member's name, and rejects it if it leads out of the root.
+// localName cleans a member's name, and rejects it if it leads out of the root or is nested too deeply.
 func localName(name string) (string, error) {
 	clean := path.Clean(strings.TrimLeft(name, "/"))
 	if name == "" || strings.ContainsRune(name, 0) || !filepath.IsLocal(clean) {
 		return "", errors.New("the archive member's path escapes the sandbox")
 	}
-	return clean, nil
+	return clean, nesting.CheckPath(clean)
 }
 
 // preparePath creates the parent directories of a new member, and removes any existing entry with its name.
@@ -343,7 +344,7 @@ func (x *unpacker) symlink(name, target string) error {
 func (x *unpacker) link(name, target string) error {
 	old, err := localName(target)
 	if err != nil {
-		return fmt.Errorf("link to %q: %w", target, err)
+		return fmt.Errorf("link to %.200q: %w", target, err)
 	}
 	// If a file is passed to GNU tar twice, the archive contains a hard link from the file to itself.
 	if same, err := localName(name); err == nil && same == old {

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -21,6 +22,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
+	"muster/isolate/lib/nesting"
 	"muster/offers/mesos"
 )
 
@@ -336,5 +338,14 @@ func TestSpecialMembersDoNotFailTheTask(t *testing.T) {
 	}
 	if log, err := os.ReadFile(filepath.Join(s.Sandbox, "stderr")); !bytes.Contains(log, []byte("Skipped 2 ")) {
 		t.Errorf("stderr = %q, %v", log, err)
+	}
+}
+
+func TestArchiveDepthIsLimited(t *testing.T) {
+	deep := file(strings.Repeat("d/", nesting.MaxDepth)+"f", "")
+	site := newSite(t, map[string][]byte{"/a.tar": tarball(t, deep)})
+	err := newFetcher(t, 0).Prepare(t.Context(), spec(t, uri(site.URL+"/a.tar")))
+	if !strings.Contains(fmt.Sprint(err), nesting.ErrTooDeep.Error()) {
+		t.Errorf("got %v, want %v", err, nesting.ErrTooDeep)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"muster/isolate/lib/nesting"
 )
 
 // Unpack extracts the archive of a source with the given Name. If destination is a directory, the source is copied
@@ -117,7 +119,11 @@ func (x *extractor) relative(entry string) (string, error) {
 	if err != nil || !filepath.IsLocal(below) {
 		return "", fmt.Errorf("the archive's entry %q is outside the copied directory", entry)
 	}
-	return filepath.ToSlash(below), nil
+	below = filepath.ToSlash(below)
+	if err := nesting.CheckPath(below); err != nil {
+		return "", fmt.Errorf("the archive's entry %.200q: %w", entry, err)
+	}
+	return below, nil
 }
 
 // replaceFile creates an entry under a temporary name, so that an interrupted copy leaves an existing file intact.

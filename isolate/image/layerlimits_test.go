@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate/isolatetest"
+	"muster/isolate/lib/nesting"
 )
 
 func admitEveryEntry(*tar.Header) (bool, error) { return true, nil }
@@ -100,5 +101,13 @@ func TestOnlyLargeLayersFailWhenPathsFillTheMemory_Long(t *testing.T) {
 	}
 	if left := totalPathMemory.Load() - otherLayers; left >= smallLayerMemory {
 		t.Errorf("%d bytes were not released", left)
+	}
+}
+
+func TestEntryWithDeepPathIsRejected(t *testing.T) {
+	deep := tar.Header{Name: strings.Repeat("d/", nesting.MaxDepth) + "f"}
+	_, err := applyLayer(t.Context(), t.TempDir(), nil, archiveOfHeaders(t, deep), admitEveryEntry)
+	if !errors.Is(err, nesting.ErrTooDeep) {
+		t.Errorf("got %v, want %v", err, nesting.ErrTooDeep)
 	}
 }

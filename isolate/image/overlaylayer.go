@@ -16,6 +16,8 @@ import (
 
 	"github.com/containerd/containerd/v2/pkg/archive"
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/lib/nesting"
 )
 
 const (
@@ -50,6 +52,9 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 		// The unpacker retains the headers of all directories to set their times. Each can refer to a megabyte.
 		*previous = tar.Header{Name: strings.Clone(previous.Name), ModTime: previous.ModTime, AccessTime: previous.AccessTime}
 		previous = h
+		if err := nesting.CheckPath(h.Name); err != nil {
+			return false, fmt.Errorf("%.100q: %w", h.Name, err)
+		}
 		if max(len(h.Name), len(h.Linkname)) > unix.PathMax {
 			return false, fmt.Errorf("%.100q: %w", h.Name, unix.ENAMETOOLONG)
 		}

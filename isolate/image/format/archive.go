@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"muster/isolate/lib/magic"
+	"muster/isolate/lib/nesting"
 )
 
 // OpenArchive opens an image in a Docker archive, an OCI archive or an OCI layout directory. An archive may be
@@ -131,6 +132,9 @@ func extractFiles(path, dir string) error {
 			return err
 		case h.Typeflag != tar.TypeReg:
 			continue
+		}
+		if err := nesting.CheckPath(h.Name); err != nil {
+			return fmt.Errorf("%.200q: %w", h.Name, err)
 		}
 		if err := root.MkdirAll(filepath.Dir(h.Name), 0o700); err != nil {
 			return err

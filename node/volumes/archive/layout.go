@@ -10,11 +10,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"muster/isolate/lib/nesting"
 )
 
 const (
 	maxTrackedEntries = 1 << 20 // limits a layout to about 40 MiB
-	maxDepth          = 512     // as in package tree, which needs Linux
 	maxNameLength     = 255
 )
 
@@ -66,7 +67,9 @@ func (l *layout) add(h *tar.Header) error {
 		return fmt.Errorf("%.200q is outside the volumes of the backup", h.Name)
 	case !slices.Contains([]byte{tar.TypeReg, tar.TypeDir, tar.TypeSymlink, tar.TypeFifo, tar.TypeLink}, h.Typeflag):
 		return fmt.Errorf("%.200q has the unsupported type %q", h.Name, h.Typeflag)
-	case strings.Count(name, "/") > maxDepth || len(path.Base(inside)) > maxNameLength:
+	case nesting.CheckPath(inside) != nil:
+		return fmt.Errorf("%.200q: %w", h.Name, nesting.ErrTooDeep)
+	case len(path.Base(inside)) > maxNameLength:
 		return fmt.Errorf("%.200q is too long", h.Name)
 	case inside != "" && !l.mayBe(path.Dir(name), directoryEntry):
 		return fmt.Errorf("%.200q does not follow its directory", h.Name)

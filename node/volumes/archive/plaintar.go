@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"muster/isolate/lib/magic"
+	"muster/isolate/lib/nesting"
 )
 
 // endMarkerSize is the size of the two empty blocks that end a tar archive.
@@ -128,6 +129,9 @@ type tarConverter struct {
 }
 
 func (c tarConverter) convert(h *tar.Header, content io.Reader) error {
+	if err := nesting.CheckPath(h.Name); err != nil {
+		return err
+	}
 	switch h.Name = path.Clean(h.Name); {
 	case h.Typeflag == tar.TypeXGlobalHeader:
 		return nil

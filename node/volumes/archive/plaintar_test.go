@@ -10,7 +10,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"muster/isolate/lib/nesting"
 )
 
 func plainTarOf(t *testing.T, name string) (plain, compressed []byte) {
@@ -123,6 +126,30 @@ func TestArchiveOfAChangingTreeCannotBeRestored(t *testing.T) {
 		err := WriteIfUnchanged(t.Context(), out, Manifest{}, trees)
 		if _, damage := Verify(out); !errors.Is(err, want) || (damage == nil) != (want == nil) {
 			t.Errorf("got %v, want %v; verification: %v", err, want, damage)
+		}
+	}
+}
+
+func TestDeepPathIsRejectedByEveryReader(t *testing.T) {
+	name := strings.Repeat("d/", nesting.MaxDepth) + "f"
+	plain, _ := plainTarOf(t, name)
+	_, convertErr := convert(t, plain)
+
+	var backup bytes.Buffer
+	if err := writeFrame(&backup, func(w *tar.Writer) error {
+		if err := writeManifest(w, singleVolumeManifest(0)); err != nil {
+			return err
+		}
+		return addEntries(w, func(add AddFunc) error { return add(&tar.Header{Typeflag: tar.TypeDir, Name: name}, nil) })
+	}); err != nil {
+		t.Fatal(err)
+	}
+	_, verifyErr := Verify(bytes.NewReader(backup.Bytes()))
+	_, extractErr := Extract(t.Context(), &backup, oneEmptyTree(t), &Progress{})
+
+	for reader, err := range map[string]error{"ConvertTar": convertErr, "Verify": verifyErr, "Extract": extractErr} {
+		if !errors.Is(err, nesting.ErrTooDeep) {
+			t.Errorf("%s: got %.300v, want %v", reader, err, nesting.ErrTooDeep)
 		}
 	}
 }

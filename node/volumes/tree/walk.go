@@ -11,10 +11,9 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-)
 
-// maxDepth limits the nesting of directories, because Walk keeps each parent open.
-const maxDepth = 512
+	"muster/isolate/lib/nesting"
+)
 
 // WalkEntry is an entry that Walk has found. It is valid only during the call that receives it.
 type WalkEntry struct {
@@ -83,8 +82,8 @@ func (w *walker) walk(ctx context.Context, dir int, name, at string, depth int) 
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if depth > maxDepth {
-		return pathError("read", at, fmt.Errorf("directories are nested more than %d levels deep", maxDepth))
+	if depth > nesting.MaxDepth { // each parent stays open
+		return pathError("read", at, nesting.ErrTooDeep)
 	}
 	if handled, err := w.tryShortcut(dir, name, at); handled || err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/lib/nesting"
 )
 
 // Writer modifies a tree that nothing else is modifying. It rejects paths that leave the tree or pass through a
@@ -23,8 +25,11 @@ func (w Writer) in(operation, at string, do func(dir int, name string) error) er
 	if at == Root {
 		return pathError(operation, at, do(dir, "."))
 	}
+	if err := nesting.CheckPath(at); err != nil {
+		return pathError(operation, at, err)
+	}
 	names := strings.Split(at, "/")
-	if path.Clean(at) != at || names[0] == "" || names[0] == ".." || len(names) > maxDepth {
+	if path.Clean(at) != at || names[0] == "" || names[0] == ".." {
 		return pathError(operation, at, errPath)
 	}
 	for _, name := range names[:len(names)-1] {
