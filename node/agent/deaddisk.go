@@ -84,6 +84,9 @@ func (a *Agent) DiskFailure() string {
 // LowDiskSpace returns the used percentage of the disk if its free space is below the reserve, and otherwise 0.
 func (a *Agent) LowDiskSpace() int { return a.watcher.LowDiskSpace() }
 
+// DiskCulprit describes the task that causes LowDiskSpace, or returns "" if there is none.
+func (a *Agent) DiskCulprit() string { return a.watcher.DiskCulprit() }
+
 // skipsCheckpoints reports whether status updates are sent before they are on disk.
 func (a *Agent) skipsCheckpoints() bool {
 	return a.journalBlocked.active.Load() || a.journalFull.active.Load()

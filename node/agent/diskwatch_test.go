@@ -153,6 +153,7 @@ func TestDiskReserveKillsLargestExcessFirst(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		expect()
+		r.leader.PauseAcks(true) // keeps the sandboxes of the killed tasks
 		free.Store(9 << 20)
 		time.Sleep(6 * time.Second)
 		expect("worst")

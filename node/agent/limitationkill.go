@@ -77,6 +77,7 @@ func (a limitedContainers) DiskAllocations() (all []*limitation.DiskAllocation) 
 			}
 		}
 		for _, m := range limitation.DiskAllocations(a.cfg.Dir, c.Path, a.writableDirs(c), resources) {
+			m.Owner = describeOwner(c)
 			m.EvictsTasks = isKubernetesNode(c.Executor)
 			if m.Volume == "" {
 				m.LayerDirs = a.layerDirs(c)
@@ -85,6 +86,16 @@ func (a limitedContainers) DiskAllocations() (all []*limitation.DiskAllocation) 
 		}
 	}
 	return all
+}
+
+// describeOwner names a container by its first unfinished task, or else by its executor.
+func describeOwner(c workload.Container) string {
+	for _, t := range c.Executor.SortedTasks() {
+		if t.Phase != workload.Terminated {
+			return "task " + t.Info().GetTaskId().GetValue()
+		}
+	}
+	return "executor " + c.Executor.Info().GetExecutorId().GetValue()
 }
 
 // layerDirs returns the paths that may hold a container's persistent writable layer.

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -42,6 +43,8 @@ type Report struct {
 	DiskFailure string `json:"disk_failure,omitempty"`
 	// LowDiskSpace is the used percentage of that disk. It is 0 unless the free space is below the reserve.
 	LowDiskSpace int `json:"low_disk_space,omitempty"`
+	// DiskCulprit describes the task that causes LowDiskSpace, if one does.
+	DiskCulprit string `json:"disk_culprit,omitempty"`
 	// DiskShortages has the upcoming work that would not fit.
 	DiskShortages []DiskShortage `json:"disk_shortages,omitempty"`
 
@@ -107,7 +110,11 @@ func (f *findings) checkReports(s *Snapshot) {
 			f.addNode(DiskFailed, n, "%s", r.DiskFailure)
 		}
 		if r.LowDiskSpace > 0 {
-			f.addNode(DiskNearlyFull, n, "%d%% of its space or inodes are in use after deleting caches", r.LowDiskSpace)
+			cause := fmt.Sprintf("%d%% of its space or inodes are in use after deleting caches", r.LowDiskSpace)
+			if r.DiskCulprit != "" {
+				cause += "; " + r.DiskCulprit
+			}
+			f.addNode(DiskNearlyFull, n, "%s", cause)
 		}
 		for _, v := range r.Volumes[:min(len(r.Volumes), maxPerReport)] {
 			p := f.addNode(VolumeUnavailable, n, "%s", v.Problem)

@@ -62,12 +62,31 @@ func exemptSmallLayers(measured []*DiskAllocation, disk DiskSpace) {
 	}
 }
 
+func compareExcess(a, b *DiskAllocation) int { return cmp.Compare(a.used-a.Limit, b.used-b.Limit) }
+
+// describeCulprit describes the largest excess, even if no kill would free it, as in a volume. It returns "" if that
+// excess is under 1 % of the disk.
+func describeCulprit(measured []*DiskAllocation, disk DiskSpace) string {
+	if len(measured) == 0 {
+		return ""
+	}
+	worst := slices.MaxFunc(measured, compareExcess)
+	if worst.used-worst.Limit < disk.Size/100 {
+		return ""
+	}
+	owner := worst.Owner
+	if worst.Volume != "" {
+		owner = fmt.Sprintf("the volume %q of %s", worst.Volume, owner)
+	}
+	return fmt.Sprintf("%s has grown to %d MB, but was allocated %d MB", owner, worst.used>>20, worst.Limit>>20)
+}
+
 // killCandidates returns the allocations from which SelectVictim may choose after a shortage of the given duration.
 func killCandidates(measured []*DiskAllocation, shortage time.Duration) []*DiskAllocation {
 	if len(measured) == 0 {
 		return nil
 	}
-	worst := slices.MaxFunc(measured, func(a, b *DiskAllocation) int { return cmp.Compare(a.used-a.Limit, b.used-b.Limit) })
+	worst := slices.MaxFunc(measured, compareExcess)
 	if worst.EvictsTasks && shortage < evictionHeadStart {
 		return nil
 	}
@@ -97,5 +116,6 @@ func SelectVictim(measured []*DiskAllocation, disk DiskSpace, fileShare int64) *
 		why += fmt.Sprintf("; the disk is low on inodes, so each file counts as %d KB", fileShare>>10)
 	}
 	x := worst.excess(why)
+	x.sandbox = worst.Dirs[0]
 	return &x
 }

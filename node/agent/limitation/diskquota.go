@@ -72,6 +72,7 @@ func (r DiskRules) SetQuota(dir string, bytes int64) error {
 // DiskAllocation is one disk allocation of a container, together with its measured usage.
 type DiskAllocation struct {
 	Container string            // ID of the top-level container
+	Owner     string            // names the container for users, as in "task web.1"
 	Volume    string            // the volume's path in the container; "" for the sandbox
 	Dirs      []string          // the directories to measure: a volume, or a sandbox and its scratch directories
 	Limit     int64             // bytes

@@ -1,7 +1,10 @@
 package limitation
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -31,7 +34,7 @@ type Watcher struct {
 	Disk    DiskRules
 	Ports   PortRules
 	Offered []resource.Range // ports that the agent offers
-	// Minimum time between kills for disk space; lets the last victim's sandbox be deleted.
+	// How long the next kill for disk space waits for the last victim's sandbox to be deleted.
 	KillInterval time.Duration
 	Containers   Containers
 	Loop         *loop.Loop
@@ -42,7 +45,26 @@ type Watcher struct {
 	evictRetainedAt time.Time // when images of services and jobs may be evicted; zero while there is enough space
 	shortSince      time.Time // when the disk fell below its reserve; valid while evictRetainedAt is set
 
-	lowSpace atomic.Int64 // see LowDiskSpace
+	lowSpace atomic.Int64           // see LowDiskSpace
+	culprit  atomic.Pointer[string] // see DiskCulprit
+}
+
+// killPause postpones the next kill for disk space. The zero value allows a kill.
+type killPause struct {
+	until   time.Time
+	sandbox string // the last victim's; "" if there was none
+}
+
+// isOver reports whether the pause has expired, or the victim's sandbox has been deleted. It reads the disk.
+func (p killPause) isOver() bool {
+	if !time.Now().Before(p.until) {
+		return true
+	}
+	if p.sandbox == "" {
+		return false
+	}
+	_, err := os.Lstat(p.sandbox)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // Run starts the periodic checks and returns immediately. It must be called on the agent's event loop.
@@ -56,7 +78,7 @@ func (w *Watcher) Run() {
 		}
 		w.watchDisks(w.Disk.Interval)
 	}
-	w.watchReserve(time.Time{})
+	w.watchReserve(killPause{})
 }
 
 // DiskUses returns the latest measurements by container ID. It is safe for concurrent use.
@@ -152,23 +174,28 @@ const retainedGrace = time.Minute
 
 // watchReserve keeps containers that exceed their disk allocation from filling the work directory's disk. That disk
 // also holds the journal and the data of other processes. Before killing a container, watchReserve deletes the data
-// that it can. The argument next is the earliest time at which it may kill a container.
-func (w *Watcher) watchReserve(next time.Time) {
+// that it can. A pause ends with its shortage, because a restarted task can fill the disk again within seconds.
+func (w *Watcher) watchReserve(pause killPause) {
 	w.Loop.After(reserveInterval, func() {
 		upTo := diskspace.Trash
 		if !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt) {
 			upTo = diskspace.RetainedImages
 		}
 		w.Loop.Spawn(func() {
+			// Check before the cleanup, because some file systems free the space of deleted files with a delay.
+			if pause.isOver() {
+				pause = killPause{}
+			}
 			if !w.Containers.KeepReserve(upTo) {
-				w.Loop.Post(func() { w.killIfStillFull(next) })
+				w.Loop.Post(func() { w.killIfStillFull(pause) })
 				return
 			}
 			w.Loop.Post(func() {
 				w.evictRetainedAt = time.Time{}
 				w.lowSpace.Store(0)
+				w.culprit.Store(nil)
 				w.Containers.SetDiskFull(false)
-				w.watchReserve(next)
+				w.watchReserve(killPause{})
 			})
 		})
 	})
@@ -178,9 +205,18 @@ func (w *Watcher) watchReserve(next time.Time) {
 // is safe for concurrent use.
 func (w *Watcher) LowDiskSpace() int { return int(w.lowSpace.Load()) }
 
+// DiskCulprit describes the task that most exceeded its allocation when the current shortage was last measured. It
+// returns "" if tasks are not the cause. It is safe for concurrent use.
+func (w *Watcher) DiskCulprit() string {
+	if text := w.culprit.Load(); text != nil {
+		return *text
+	}
+	return ""
+}
+
 // killIfStillFull kills a container if the disk is still below its reserve after the cleanup, and then resumes
 // watchReserve.
-func (w *Watcher) killIfStillFull(next time.Time) {
+func (w *Watcher) killIfStillFull(pause killPause) {
 	all := w.Containers.DiskAllocations()
 	w.Loop.Spawn(func() {
 		disk, err := w.Disk.Space(w.Dir)
@@ -189,7 +225,7 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 			w.lowSpace.Store(100 - 100*disk.Free/disk.Size)
 		}
 		measured, fileShare := false, int64(0)
-		if short && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
+		if short && *w.Disk.Reserve > 0 && pause.until.IsZero() {
 			fileShare = BytesPerInode(w.Dir)
 			measured = w.measure(all, fileShare)
 		}
@@ -200,27 +236,28 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 			}
 			if measured {
 				RaiseLimits(all, w.Containers.DiskAllocations())
+				w.culprit.Store(new(describeCulprit(all, disk)))
 				exemptSmallLayers(all, disk)
 				candidates := killCandidates(all, time.Since(w.shortSince))
-				next = time.Now().Add(w.killLargest(SelectVictim(candidates, disk, fileShare)))
+				pause = w.killLargest(SelectVictim(candidates, disk, fileShare))
 			}
-			w.watchReserve(next)
+			w.watchReserve(pause)
 		})
 	})
 }
 
-// killLargest kills the container that the given Violation names, if any, and returns how long to wait before the next
-// kill. The wait is needed because the killed task's sandbox is deleted only after the framework has acknowledged the
+// killLargest kills the container that the given Violation names, if any, and returns the pause before the next
+// kill. The pause is needed because the killed task's sandbox is deleted only after the framework has acknowledged the
 // termination.
-func (w *Watcher) killLargest(x *Violation) time.Duration {
+func (w *Watcher) killLargest(x *Violation) killPause {
 	if x == nil {
 		// The disk is being filled by something other than tasks, so wait longer before the next expensive measurement.
-		return 12 * reserveInterval
+		return killPause{until: time.Now().Add(12 * reserveInterval)}
 	}
 	w.Log.Warn("disk is nearly full; killing the container that most exceeds its disk allocation", "container_id", x.Container, "reason", x.Message)
 	w.Containers.Terminate(*x)
 	w.evictRetainedAt = time.Now().Add(w.KillInterval + retainedGrace)
-	return w.KillInterval
+	return killPause{until: time.Now().Add(w.KillInterval), sandbox: x.sandbox}
 }
 
 // Violation describes a container's use of resources beyond its allocation.
@@ -231,6 +268,8 @@ type Violation struct {
 	Resources []*mesos.Resource // the resources that were exceeded
 
 	DiscardLayer bool // the persistent writable layer is too large by itself
+
+	sandbox string // set only by SelectVictim
 }
 
 func unallocated(resources []*mesos.Resource) []*mesos.Resource {

@@ -31,6 +31,7 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 		r.LeaderBehind = d.LeaderBehind()
 	}
 	r.DiskFailure, r.LowDiskSpace = d.Agent.DiskFailure(), d.Agent.LowDiskSpace()
+	r.DiskCulprit = d.Agent.DiskCulprit()
 	r.DiskShortages = d.DiskShortages()
 	d.Deadlines(&r)
 	r.Time = time.Now()
