@@ -59,6 +59,7 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 		composecli.WithEnvFiles(p.envFiles...), composecli.WithDotEnv,
 		composecli.WithDefaultProfiles(p.profiles...), composecli.WithName(name),
 		composecli.WithLoadOptions(limitPortRanges, limitExpandedText),
+		composecli.WithConsistency(false), // see checkConsistency
 	}, more...)...)
 }
 
@@ -114,10 +115,7 @@ func (p *projectFiles) readProject(ctx context.Context, more []composecli.Projec
 	if err != nil {
 		return nil, err
 	}
-	if err := checkAliases(options.ConfigPaths); err != nil {
-		return nil, err
-	}
-	project, err := options.LoadProject(ctx)
+	project, err := loadWithinLimits(ctx, options)
 	if errors.Is(err, errdefs.ErrNotFound) && len(options.ConfigPaths) == 0 {
 		return nil, errors.New("there is no compose.yaml or docker-compose.yml in this directory or above: use --file")
 	}
@@ -126,6 +124,9 @@ func (p *projectFiles) readProject(ctx context.Context, more []composecli.Projec
 	}
 	if err != nil {
 		return nil, explainSyntaxError(err, options.ConfigPaths)
+	}
+	if err := checkConsistency(project); err != nil {
+		return nil, err
 	}
 	return project, nil
 }

@@ -209,12 +209,13 @@ func (s *service) takeUpdateConfig() {
 const DependsOnLabel = composelabel.DependsOn
 
 // labelDependencies sets DependsOnLabel. A job stands for its own dependencies.
-func (s *service) labelDependencies(needs []Dependency) {
+func (s *service) labelDependencies(needs []Dependency, visited map[*Unit]bool) {
 	for _, need := range needs {
 		if need.Unit.Kind == Service {
 			s.addToLabel(DependsOnLabel, need.Unit.ID)
-		} else {
-			s.labelDependencies(need.Unit.Needs)
+		} else if !visited[need.Unit] {
+			visited[need.Unit] = true
+			s.labelDependencies(need.Unit.Needs, visited)
 		}
 	}
 }

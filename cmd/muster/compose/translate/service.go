@@ -185,7 +185,7 @@ func (s *service) translate() {
 		return
 	}
 	s.takeRestartPolicy()
-	s.labelDependencies(s.Needs)
+	s.labelDependencies(s.Needs, map[*Unit]bool{})
 	s.takePorts(container)
 	s.takeHealthCheck()
 	s.takeHooks(postStart, s.config.PostStart)
