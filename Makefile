@@ -152,8 +152,9 @@ e2e: deps-test-long build clients
 
 include deploy/release/checks.mk
 
-# Checks each package with the flags that it is built with.
-lint:
+# Checks each package with the flags that it is built with, and the Python framework with ruff and mypy.
+lint: deps-lint
+	deploy/pythonlint/lint.sh deploy/examples/workqueue/workqueue.py
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'd:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	CGO_ENABLED=0 go run -trimpath ./deploy/plaingo
 	$(eval cgo   := $(call matching,$(USES_CGO),$(call packages,$(TEST_TAGS))))

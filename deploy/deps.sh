@@ -8,6 +8,7 @@
 #   deps.sh test-long  to run make test-long
 #   deps.sh matrix     to run make test-matrix, together with test-long
 #   deps.sh docs       to run make docs, which needs neither Go nor a C compiler
+#   deps.sh lint       to run make lint
 #   deps.sh generate   to generate code too
 #   deps.sh node       to test single sign-on with a real provider
 #   deps.sh vm         to run tests in a virtual machine
@@ -43,10 +44,11 @@ require() {
 	echo "Install it, and put its bin directory first on the PATH." >&2
 	exit 1
 }
-if [ "${1:-}" = docs ]; then
+if [ "${1:-}" = docs ] || [ "${1:-}" = lint ]; then
 	require Python "$(cat "$(dirname "$0")/../.python-version")" python3 --version
 	need python3-venv python3 -c 'import ensurepip, venv'
-else
+fi
+if [ "${1:-}" != docs ]; then
 	need gcc sh -c 'command -v gcc'
 	need libc6-dev sh -c 'test -e "$(gcc -print-file-name=libc.a)"' # the shim is linked statically
 	need curl sh -c 'command -v curl'

@@ -4,13 +4,8 @@ set -eu
 cd "$(dirname "$0")/../.."
 export PYTHONUTF8=1
 
-# The copy of requirements.txt marks a complete installation of these versions.
 tools=bin/docs-tools
-if ! cmp -s deploy/docsite/requirements.txt $tools/requirements.txt; then
-	python3 -m venv --clear $tools
-	$tools/bin/pip install -q --disable-pip-version-check --no-compile --no-deps -r deploy/docsite/requirements.txt
-	cp deploy/docsite/requirements.txt $tools
-fi
+deploy/venv.sh $tools deploy/docsite/requirements.txt
 
 # Sphinx reports a page's warnings only when it reads that page, so every build starts empty.
 work=$(mktemp -d)
