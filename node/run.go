@@ -87,7 +87,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.tls.Run(ctx) })
 	localUsers := api.LocalUsers{UIDs: uids, UserOf: ports.User, Caller: n.caller}
 	serveClients := func(l net.Listener, h http.Handler, maxConns int) error {
-		h = localUsers.Require(n.tls.RequireTLS(h, n.caller))
+		h = localUsers.Require(n.tls.RequireTLS(api.Compress(h), n.caller))
 		return api.Serve(ctx, n.tls.Listener(ctx, l), h, maxConns, n.caller, n.log)
 	}
 	g.Go(func() error { return serveClients(apiListener, masterHandler, files*5/8) })

@@ -47,6 +47,8 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	out.Header = r.Header
+	// The node takes this request for the CLI's own, but Mesos clients need the Content-Length that compression removes.
+	out.Header.Set("Accept-Encoding", "identity")
 	response, err := t.nodes.Forward(out)
 	switch node := cli.CurrentAddress(t.cmd, t.nodes); {
 	case err != nil && r.Context().Err() == nil:
