@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/contexts"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/users"
 )
 
 // selection is the cluster that a command's flags, environment or context select.
@@ -36,11 +37,22 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	var identityAt func(*client.Client) *users.Identity
+	isProbed := len(selected.nodes)+len(cluster.State().Learned) > 1
+	if isProbed && selected.cfg.Token != "" && needsIdentity(c) {
+		ctx, cancel := context.WithCancel(c.Context())
+		defer cancel()
+		identityAt = prefetchIdentity(ctx, cluster.Current())
+	}
 	if err := selected.connect(c.Context(), cluster); err != nil {
 		return nil, err
 	}
 
 	conn := newConnection(c, cluster, selected.cfg)
+	if identityAt != nil {
+		conn.identity.Store(identityAt(cluster.Current()))
+	}
 	conn.named = selected.nodes
 	conn.verifiesNodes = selected.usesTLS()
 	conn.savesAddresses = selected.savesAddresses()

@@ -37,20 +37,28 @@ type inventory struct {
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
 	i = &inventory{project: project, group: projects.Group(project), confined: map[string]bool{}}
-	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil {
+	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil { // before the volumes that it describes
 		return nil, err
 	}
-	if i.active, err = fetchTargets(ctx, nodes); err != nil {
-		return nil, err
-	}
-	view, err := resolve.Nodes(ctx, nodes)
+
+	var view apitypes.NodesView
+	err = cli.Concurrently(
+		func() error { return i.refresh(ctx, nodes) },
+		func() (err error) {
+			i.active, err = fetchTargets(ctx, nodes)
+			return err
+		},
+		func() (err error) {
+			view, err = resolve.Nodes(ctx, nodes)
+			return err
+		})
 	if err != nil {
 		return nil, err
 	}
 	for _, n := range view.Nodes {
 		i.confined[n.Name] = n.Confined
 	}
-	return i, i.refresh(ctx, nodes)
+	return i, nil
 }
 
 func (i *inventory) refresh(ctx context.Context, nodes *client.Client) error {

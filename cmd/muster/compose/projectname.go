@@ -6,12 +6,12 @@ import (
 	"path"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/projects"
-	"muster/node/users"
 	"muster/offers/tenant"
 )
 
@@ -31,8 +31,8 @@ func (p *projectFiles) splitName() (parent, name string) {
 // qualify returns the name of a project in the cluster, such as team-a/blog. Unless the command line names a group, the
 // projects of a user who is limited to a group are below that group, or are that group itself.
 func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name string) (string, error) {
-	var who users.Identity
-	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil {
+	who, err := cli.Whoami(ctx, nodes)
+	if err != nil {
 		return "", err
 	}
 	parent, _ := p.splitName()
@@ -41,7 +41,6 @@ func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name s
 		if parent != "" {
 			return "", fmt.Errorf("permission denied: the project %s is outside your group %s", project, who.Group)
 		}
-		var err error
 		if project, err = qualifyInGroup(ctx, nodes, who.Group, name); err != nil {
 			return "", err
 		}

@@ -15,7 +15,6 @@ import (
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/network/ingress/traffic"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -65,50 +64,25 @@ func statusForScript(a *marathon.App) string {
 
 func showCommand() *cobra.Command {
 	c := cli.ServiceCommand("show SERVICE", "Show a service with its instances, volumes and versions", cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		a, err := serviceclient.GetApp(c, nodes, args[0])
+		d, err := getDetails(c, nodes, args[0])
 		if err != nil {
 			return err
 		}
-		known, err := getVersions(c, nodes, args[0])
-		if err != nil {
-			return err
-		}
-		volumes, err := serviceclient.GetVolumes(c, nodes, a.ID)
-		if err != nil {
-			return err
-		}
-		moves, backups, err := getTransfers(c, nodes, a)
-		if err != nil {
-			return err
-		}
-		at, err := getAddresses(c, nodes, a.ID)
-		if err != nil {
-			return err
-		}
-		shown := struct {
-			*marathon.App
-			NetworkName string                  `json:"networkName,omitempty"`
-			Volumes     []marathon.VolumeSet    `json:"persistentVolumes,omitempty"`
-			History     []marathon.Version      `json:"history,omitempty"`
-			Usage       *marathon.Usage         `json:"usage,omitempty"`
-			Moves       []marathon.Move         `json:"moves,omitempty"`
-			Backups     []marathon.BackupStatus `json:"backupStatus,omitempty"`
-			Requests    *traffic.Summary        `json:"requests,omitempty"`
-		}{a, at.Name, volumes, known.History, getUsage(c, nodes, a), moves, backups, getRequests(c, nodes, a)}
-		return output.Show(c, shown, func(out *output.Printer) {
+		a := d.App
+		return output.Show(c, d, func(out *output.Printer) {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", a.Assessment.Details()}, {"condition", string(a.Assessment.Condition)},
-				{"dns", dnsNames(a, at)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
-			}, limitRows(a.App, fetchQuota(c, nodes, a.App)), [][]string{{"versions", known.summary()}},
-				modeRows(a), usageRows(a, shown.Usage), contentionRows(c, nodes, a.ID),
-				networkRows(a, at), movedTagRows(a), offlineRows(a), moveRows(moves, backups)))
+				{"dns", dnsNames(a, d.addresses)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
+			}, limitRows(a.App, d.quota), [][]string{{"versions", d.versions.summary()}},
+				modeRows(a), usageRows(a, d.Usage), d.contention,
+				networkRows(a, d.addresses), movedTagRows(a), offlineRows(a), moveRows(d.Moves, d.Backups)))
 			out.Line("")
-			printTasks(out, *a.Tasks, known)
+			printTasks(out, *a.Tasks, d.versions)
 			printMissing(out, a.Assessment.Nodes)
-			printRequests(out, shown.Requests)
-			if len(volumes) > 0 {
+			printRequests(out, d.Requests)
+			if len(d.Volumes) > 0 {
 				out.Line("")
-				printVolumes(out, volumes)
+				printVolumes(out, d.Volumes)
 			}
 		})
 	})
