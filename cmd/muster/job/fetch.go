@@ -27,7 +27,7 @@ import (
 	"muster/node/frameworks/jobs"
 )
 
-const concurrentDownloads = 8
+const concurrentDownloads = 32
 
 func fetchCommand() *cobra.Command {
 	var id string
@@ -118,6 +118,13 @@ type download struct {
 
 // copyResults copies the files of a task that match a pattern. If there are none, the error says why.
 func (d download) copyResults(ctx context.Context, t task, pattern string) error {
+	if !strings.ContainsAny(pattern, `*?[\`) { // a single file needs no listing
+		err := d.copyFile(ctx, pattern)
+		if !cli.HasStatus(err, http.StatusBadRequest, http.StatusNotFound) { // a directory, or nothing
+			return err
+		}
+	}
+
 	matches, err := d.copyMatches(ctx, path.Dir(pattern), path.Base(pattern))
 	if cli.HasStatus(err, http.StatusNotFound) {
 		matches, err = 0, d.agent.GetJSON(ctx, "/files/browse?path="+url.QueryEscape(d.sandbox), new([]struct{}))
