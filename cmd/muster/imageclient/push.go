@@ -173,13 +173,14 @@ func uploadMissing(
 		total += r.Size - present[i]
 	}
 	done := int64(0)
+	chunks := &chunkSizer{size: firstChunk}
 	for i, r := range refs {
 		if present[i] == r.Size {
 			continue
 		}
 		content, err := openBlob(img, i)
 		if err == nil {
-			err = upload(ctx, nodes, r, content, present[i], func(n int64) { done += n; bar.show(done, total) })
+			err = upload(ctx, nodes, r, content, present[i], chunks, func(n int64) { done += n; bar.show(done, total) })
 			err = errors.Join(err, content.Close())
 		}
 		if err != nil {
@@ -202,16 +203,16 @@ func openBlob(img v1.Image, i int) (io.ReadCloser, error) {
 	return layers[i-2].Compressed()
 }
 
-// upload sends a blob from offset on. A node waits only a minute for a request's body, so the chunks start small and
-// grow while the link is fast.
+// upload sends a blob from offset on.
 func upload(
-	ctx context.Context, nodes *client.Client, r blob.Ref, content io.Reader, offset int64, sent func(n int64),
+	ctx context.Context, nodes *client.Client, r blob.Ref, content io.Reader, offset int64,
+	chunks *chunkSizer, sent func(n int64),
 ) error {
 	if _, err := io.CopyN(io.Discard, content, offset); err != nil {
 		return fmt.Errorf("read blob %s: %w", r.Digest, err)
 	}
-	for size := int64(128 << 10); offset < r.Size; {
-		chunk := make([]byte, min(size, r.Size-offset))
+	for offset < r.Size {
+		chunk := make([]byte, min(chunks.size, r.Size-offset))
 		if _, err := io.ReadFull(content, chunk); err != nil {
 			return fmt.Errorf("read blob %s: %w", r.Digest, err)
 		}
@@ -227,9 +228,7 @@ func upload(
 		}
 		offset += int64(len(chunk))
 		sent(int64(len(chunk)))
-		if time.Since(began) < time.Second {
-			size = min(2*size, apitypes.MaxImageChunk)
-		}
+		chunks.record(int64(len(chunk)), time.Since(began))
 	}
 	return nil
 }
