@@ -14,7 +14,7 @@ import (
 const binaryRows = `run/accept-to-running run/tasks-1000 run/stand-1000 run/memory-per-task run/idle-* run/cli*
 	run/start-to-first-task run/ingress* run/image-* run/volume-move run/transfer-*
 	service/deploy-1000 service/replace service/first-deployment
-	nomad/* swarm/* survive/* network/* fleet/* measure/cpu-accuracy measure/p99-ratio`
+	nomad/* swarm/* survive/* network/* fleet/* far/* measure/cpu-accuracy measure/p99-ratio`
 
 // smallHeapRows is the prefix of the rows that are compared without garbage collection. One collection takes longer
 // than their timed part, and whether it falls into that part depends on what the benchmark allocates at startup.

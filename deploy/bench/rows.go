@@ -12,7 +12,7 @@ func rows() []row {
 		decideRows(), growRows(), growFleetRows(), growYearRows(), runRows(), networkRows(), serviceRows(),
 		composeRows(), surviveRows(), javaRows(), meshRows(),
 		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), classesRows(), sharingRows(), measureRows(),
-		pageRows(), churnRows(), {soakRow()}, versusRows(),
+		pageRows(), farRows(), churnRows(), {soakRow()}, versusRows(),
 	} {
 		out = append(out, group...)
 	}

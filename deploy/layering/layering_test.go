@@ -304,6 +304,7 @@ var mayImport = map[string][]string{
 
 	"deploy/bench/regress":  {"deploy/release"},
 	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet", "isolate/isolatetest"},
+	"deploy/bench/far":      {"deploy/e2e", "deploy/testbed", "isolate/isolatetest", "node/client"},
 	"deploy/bench/sharing":  {"deploy/e2e", "deploy/testbed"},
 	"deploy/bench/classes":  {"deploy/e2e", "deploy/testbed", "isolate/isolatetest"},
 	"deploy/bench/podstart": {"deploy/e2e", "deploy/testbed", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},

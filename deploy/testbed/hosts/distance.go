@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -23,6 +24,7 @@ type WAN struct {
 	sites map[netip.Addr]*os.File
 	apart map[[2]netip.Addr]time.Duration // one-way delay per pair of hosts; overrides delay
 	rate  int                             // bytes per second from one host to another; 0 means unlimited
+	rates map[netip.Addr]int              // the same for the links of single hosts; overrides rate
 	work  sync.WaitGroup
 
 	carried atomic.Int64
@@ -41,7 +43,10 @@ type packet struct {
 
 // NewWAN returns a network with the given one-way delay and packet loss ratio.
 func NewWAN(delay time.Duration, loss float64) *WAN {
-	return &WAN{delay: delay, loss: loss, sites: map[netip.Addr]*os.File{}, apart: map[[2]netip.Addr]time.Duration{}}
+	return &WAN{
+		delay: delay, loss: loss,
+		sites: map[netip.Addr]*os.File{}, apart: map[[2]netip.Addr]time.Duration{}, rates: map[netip.Addr]int{},
+	}
 }
 
 // SetDelay sets the one-way delay between two hosts.
@@ -56,6 +61,13 @@ func (d *WAN) LimitRate(rate int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rate = rate
+}
+
+// LimitRateOf is like LimitRate for only the links of one host. A rate of 0 removes that host's own limit.
+func (d *WAN) LimitRateOf(host netip.Addr, rate int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rates[host] = rate
 }
 
 // BytesTransferred returns the bytes of all IP packets that the network has accepted, in all directions.
@@ -126,7 +138,7 @@ func (d *WAN) send(site *os.File) {
 		from, _ := netip.AddrFromSlice(buffer[sourceOffset : sourceOffset+4]) // four bytes are always valid
 		to, _ := netip.AddrFromSlice(buffer[destinationOffset : destinationOffset+4])
 		d.mu.Lock()
-		other, delay, rate := d.sites[to], d.delay, d.rate
+		other, delay, rate := d.sites[to], d.delay, cmp.Or(d.rates[from], d.rates[to], d.rate)
 		if own, set := d.apart[[2]netip.Addr{from, to}]; set {
 			delay = own
 		}
