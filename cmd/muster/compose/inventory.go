@@ -37,7 +37,7 @@ type inventory struct {
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
 	i = &inventory{project: project, group: projects.Group(project), confined: map[string]bool{}}
-	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil { // before the volumes that it describes
+	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil {
 		return nil, err
 	}
 

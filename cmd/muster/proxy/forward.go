@@ -47,7 +47,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	out.Header = r.Header
-	// The node takes this request for the CLI's own, but Mesos clients need the Content-Length that compression removes.
+	// The node would compress for the CLI, but Mesos clients need the Content-Length that this removes.
 	out.Header.Set("Accept-Encoding", "identity")
 	response, err := t.nodes.Forward(out)
 	switch node := cli.CurrentAddress(t.cmd, t.nodes); {

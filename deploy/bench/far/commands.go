@@ -49,17 +49,18 @@ var surveyed = []string{
 	"token list", "user credentials", "user list", "user sso list", "user token list", "user token policy",
 	"user whoami",
 
-	"volume backup db$N backup$N.tar.zst", "volume verify db$N backup$N.tar.zst", "volume restore db$N backup$N.tar.zst",
+	"volume backup db$N backup$N.tar.zst", "volume verify db$N backup$N.tar.zst",
+	"volume restore db$N backup$N.tar.zst",
 	"volume csi list", "volume csi plugins", "volume list", "volume show db$N",
 }
 
 // notSurveyed gives the reasons for leaving out the other commands. An entry is a command, or the last word of several.
 var notSurveyed = map[string]string{
-	"only changes the cluster": `accept, add, cancel, confirm, create, deactivate, demote, deregister, destroy, discard,
-		down, drain, expire, finish, gone, import, leave, move, pause, promote, prune, pull, reactivate, rebalance, reboot,
-		recover, register, repair, replace, reserve, resize, restart, resume, retire, retry, rm, rollback, rotate, scale,
-		scope, secure, set, skip, start, stop, test, undelete, unreserve, unset, wipe, compose run, job run, service run,
-		node maintenance schedule, upgrade`,
+	"only changes the cluster": `accept, add, cancel, confirm, create, deactivate, demote, deregister, destroy,
+		discard, down, drain, expire, finish, gone, import, leave, move, pause, promote, prune, pull, reactivate,
+		rebalance, reboot, recover, register, repair, replace, reserve, resize, restart, resume, retire, retry, rm,
+		rollback, rotate, scale, scope, secure, set, skip, start, stop, test, undelete, unreserve, unset, wipe,
+		compose run, job run, service run, node maintenance schedule, upgrade`,
 	"works on this machine": `completion, daemon, dev, init, join, login, version, cluster replay, cluster snapshot key,
 		cluster snapshot restore, cluster simulate oversubscription, compose build, compose config, context list,
 		context use, kubernetes image, node migrate, node purge, volume export`,

@@ -67,7 +67,8 @@ func connectByBridge(all []*hosts.Host) error {
 		return err
 	}
 	for i, h := range all[1:] {
-		if err := h.ConnectToBridge("eth0", address(i+1).String()+"/24", address(0).String(), all[0], "lan"); err != nil {
+		err := h.ConnectToBridge("eth0", address(i+1).String()+"/24", address(0).String(), all[0], "lan")
+		if err != nil {
 			return err
 		}
 	}

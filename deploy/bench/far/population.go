@@ -13,7 +13,8 @@ import (
 func (l *laptop) addSubjects(ctx context.Context) error {
 	web := service("/shop/web", "echo started; "+sleep)
 	web["constraints"] = [][]string{{"hostname", "IS", l.leader.Name}} // so that each run takes the same path
-	err := errors.Join(l.define(ctx, "service", web), l.define(ctx, "job", sweep("report", 1)), l.write("value", "value"))
+	err := errors.Join(
+		l.define(ctx, "service", web), l.define(ctx, "job", sweep("report", 1)), l.write("value", "value"))
 	if err != nil {
 		return err
 	}
@@ -47,8 +48,9 @@ func (l *laptop) addObjects(ctx context.Context, scale int) error {
 func (l *laptop) addInputs(ctx context.Context, scale int) error {
 	name := func(prefix string) string { return fmt.Sprint(prefix, scale) }
 	err := errors.Join(
-		l.writeImage(ctx, "box", 0), l.writeImage(ctx, name("image"), scale<<20), l.writeFiles(name("files"), 200*scale),
-		l.startLogger(ctx, name("log"), 200_000*scale), l.define(ctx, "service", withVolume(service(name("db"), sleep))))
+		l.writeImage(ctx, "box", 0), l.writeImage(ctx, name("image"), scale<<20),
+		l.writeFiles(name("files"), 200*scale), l.startLogger(ctx, name("log"), 200_000*scale),
+		l.define(ctx, "service", withVolume(service(name("db"), sleep))))
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,8 @@ func printFindings(out io.Writer, findings []finding) {
 		fmt.Fprintf(table, "%s\t%d / %d\t%d / %d\t%d / %d\t%s\t%s\t%s\n", f.name,
 			usual.RoundTrips, large.RoundTrips, len(usual.Requests), len(large.Requests),
 			usual.Bytes()/1000, large.Bytes()/1000,
-			times(usual.clientCPU, large.clientCPU), times(usual.nodesCPU, large.nodesCPU), times(usual.elapsed, large.elapsed))
+			times(usual.clientCPU, large.clientCPU), times(usual.nodesCPU, large.nodesCPU),
+			times(usual.elapsed, large.elapsed))
 	}
 	_ = table.Flush() // there is nowhere else to report it
 

@@ -166,7 +166,8 @@ func secretWriteCost(ctx context.Context, api *client.Client, leaderPID, existin
 func secretPath(i int) string { return fmt.Sprint("/muster/v1/secrets/others/secret", i) }
 
 func writeSecret(ctx context.Context, api *client.Client, i int) error {
-	return api.SendJSON(ctx, http.MethodPut, secretPath(i), object{"files": []object{{"data": []byte(rand.Text())}}}, nil)
+	value := object{"files": []object{{"data": []byte(rand.Text())}}}
+	return api.SendJSON(ctx, http.MethodPut, secretPath(i), value, nil)
 }
 
 func writeSecrets(ctx context.Context, api *client.Client, from, to int) error {
