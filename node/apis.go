@@ -79,6 +79,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		cfg.RejectTasks = caller != nil
 	}
 	files := files.New(n.agent, n.cfg.LogFile, n.acls).WithGroupEntry(cfg.GroupEntry)
+	n.files = files
 	withFlags := func(listen string) api.Config {
 		cfg := cfg
 		cfg.Flags = n.flags(listen)
@@ -87,7 +88,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	diagnosis := n.diagnosisRoutes()
 	n.remoteAgentAPI = lazyHandler(func() http.Handler {
 		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
-			slices.Concat(n.volumeAPI.ChangeRoutes(), diagnosis))
+			slices.Concat(n.volumeAPI.ChangeRoutes(), diagnosis, n.logAPI.AgentRoutes()))
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []feature.Route { return n.forwarder.ClientRoutes(feature.Tell) })

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,7 +70,7 @@ func (c *matrixCluster) declaredEntries() map[string]string {
 	sandboxes := files.New(c.agent, "", c.acls)
 	masterapi.New(collect(""), c.gateway, c.views, sandboxes, metrics.New(), nil)
 	agentapi.NewRemote(collect("agent "), c.agent, c.monitor, sandboxes, metrics.New(),
-		append(c.volumeAPI.ChangeRoutes(), c.diagnosisRoutes()...))
+		slices.Concat(c.volumeAPI.ChangeRoutes(), c.diagnosisRoutes(), c.logAPI.AgentRoutes()))
 	for prefix, call := range map[string]proto.Message{"": &masterv1.Call{}, "agent ": &agentv1.Call{}} {
 		fields := call.ProtoReflect().Descriptor().Fields()
 		types := fields.ByName("type").Enum().Values()

@@ -13,6 +13,8 @@ import (
 	"muster/node/api"
 	"muster/node/api/access"
 	"muster/node/api/apitls"
+	"muster/node/api/files"
+	"muster/node/api/logapi"
 	"muster/node/config"
 	"muster/node/feature"
 	"muster/node/fleet/inventory"
@@ -129,6 +131,8 @@ type Node struct {
 	installer         *upgrade.Installer
 	services          *builtin.Schedulers
 	results           *results.Service
+	logAPI            *logapi.API
+	files             *files.Files // set by Run
 	volumes           *volumenode.Server
 	volumeAPI         volumeapi.API
 	secrets           *secrets.Feature
@@ -178,6 +182,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		}
 	}
 	history := n.newHistory()
+	n.logAPI = n.newLogAPI()
 	n.features = []feature.Feature{
 		n.rewinds, // must be first
 		commitLog{n.terms, n.mesh, n.peers, log},
@@ -215,6 +220,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.tls,
 		n.csi,
 		feature.Routes(n.agentProxyRoutes),
+		feature.Routes(n.logAPI.Routes),
 		n.services, feature.Routes(n.results.Routes),
 		feature.Routes(builtin.UsageReporter{Agent: n.agent, Monitor: n.monitor, Oversubscriber: n.oversubscriber}.Routes),
 	}

@@ -186,6 +186,9 @@ var mayImport = map[string][]string{
 	"node/api/listing":   {},
 	"node/api/masterapi": {"node/users/auth", "node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
 	"node/api/logsource": {"offers/acl", "offers/mesos", "offers/tenant"},
+	"node/api/logstream": {},
+	"node/api/logreader": {"node/api/logstream", "isolate/logs"},
+	"node/api/logapi":    {"node/api/logreader", "node/api/logsource", "node/api/logstream", "node/link", "node/peers", "isolate/logs", "offers"},
 	"node/api/nodetable": {"node/config/setting"},
 	"node/api/ui":        {},
 

@@ -20,8 +20,8 @@ const (
 	sampleSize = 16
 )
 
-// sample records that the output before a position was written no later than a time, in Unix milliseconds.
-type sample struct{ Time, Position int64 }
+// Sample records that the output before a position was written no later than a time, in Unix milliseconds.
+type Sample struct{ Time, Position int64 }
 
 // RecordTime samples the length of an output file, for PositionAt.
 func RecordTime(dir *os.File, name string) error {
@@ -39,6 +39,19 @@ func RecordTime(dir *os.File, name string) error {
 		return err
 	}
 	return unix.Fsetxattr(int(live.Fd()), timesXattr, data, 0)
+}
+
+// Samples returns the samples of an output file, oldest first. The last one is at its end.
+func Samples(dir *os.File, name string) ([]Sample, error) {
+	live, err := open(dir, name, unix.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	if live == nil {
+		return nil, &os.PathError{Op: "open", Path: name, Err: os.ErrNotExist}
+	}
+	defer live.Close()
+	return readSamples(dir, live, name)
 }
 
 // PositionAt returns a position before which all output is older than t. Some output after it may be older too.
@@ -73,7 +86,7 @@ func FormatTimes(dir *os.File, name string) (string, error) {
 }
 
 // readSamples returns the stored samples, followed by one for the current end.
-func readSamples(dir, live *os.File, name string) ([]sample, error) {
+func readSamples(dir, live *os.File, name string) ([]Sample, error) {
 	chunk, err := Read(dir, name, math.MaxInt64, nil)
 	if err != nil {
 		return nil, err
@@ -82,23 +95,23 @@ func readSamples(dir, live *os.File, name string) ([]sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, data := sample{info.ModTime().UnixMilli(), chunk.End}, make([]byte, maxSamples*sampleSize)
+	last, data := Sample{info.ModTime().UnixMilli(), chunk.End}, make([]byte, maxSamples*sampleSize)
 	n, err := unix.Fgetxattr(int(live.Fd()), timesXattr, data)
 	if err != nil {
-		return []sample{last}, nil // missing, unsupported or forged
+		return []Sample{last}, nil // missing, unsupported or forged
 	}
-	samples := make([]sample, n/sampleSize)
+	samples := make([]Sample, n/sampleSize)
 	if _, err := binary.Decode(data, binary.LittleEndian, samples); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(samples, func(s sample) bool { return s.Position > last.Position || s.Time > last.Time }) {
+	if slices.ContainsFunc(samples, func(s Sample) bool { return s.Position > last.Position || s.Time > last.Time }) {
 		samples = nil // the file was truncated, or the clock was set back
 	}
 	return append(samples, last), nil
 }
 
 // thinSamples removes the sample that leaves the smallest gap for its age, if there are too many.
-func thinSamples(samples []sample) []sample {
+func thinSamples(samples []Sample) []Sample {
 	if len(samples) <= maxSamples {
 		return samples
 	}

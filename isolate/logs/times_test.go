@@ -36,9 +36,9 @@ func TestPositionAtFollowsRotation(t *testing.T) {
 
 func TestThinnedSamplesStayWithinAQuarterOfTheirAge(t *testing.T) {
 	const day = 86400_000
-	var samples []sample
+	var samples []Sample
 	for now := int64(0); now <= day; now += 1000 {
-		samples = thinSamples(append(samples, sample{Time: now}))
+		samples = thinSamples(append(samples, Sample{Time: now}))
 	}
 	for i, s := range samples[1:] {
 		if gap := s.Time - samples[i].Time; gap > max(1000, (day-s.Time)/4) || i >= maxSamples {

@@ -32,7 +32,7 @@ const (
 // If a request reaches the agent API, only that API audits it.
 func (p *Peers) AgentProxy(here http.Handler) http.Handler {
 	transport := p.Transport(AgentAPIProtocol)
-	transport.MaxIdleConnsPerHost = 8 // clients that follow task output poll several times a second
+	transport.MaxIdleConnsPerHost = 8 // the web UI and the CLI read several files concurrently
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		to, err := p.Find(r.Context(), r.PathValue("node"))
 		if err != nil {

@@ -45,6 +45,7 @@ type Files struct {
 	rules     *acl.Rules
 	entry     api.GroupEntry
 	searching chan struct{} // held during a search, so that searches use at most one CPU
+	watcher   *watcher
 
 	principal string // the caller
 	request   *http.Request
@@ -52,7 +53,7 @@ type Files struct {
 
 // New returns a Files that serves the given sandboxes and the log file at path log, subject to rules.
 func New(sandboxes Sandboxes, log string, rules *acl.Rules) *Files {
-	return &Files{sandboxes: sandboxes, log: log, rules: rules, searching: make(chan struct{}, 1)}
+	return &Files{sandboxes: sandboxes, log: log, rules: rules, searching: make(chan struct{}, 1), watcher: &watcher{}}
 }
 
 // WithGroupEntry returns a copy of f that lets a group's deployers read the sandboxes of tasks that they could deploy.

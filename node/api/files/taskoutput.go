@@ -28,6 +28,15 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 	return f.readOutput(name, position, time.Time{}, buf)
 }
 
+// OutputSamples returns when the named file reached some of its lengths.
+func (f *Files) OutputSamples(name string) (samples []logs.Sample, err error) {
+	err = f.withOutput(name, func(dir *os.File, file string) (err error) {
+		samples, err = logs.Samples(dir, file)
+		return err
+	})
+	return samples, err
+}
+
 // readOutput starts at the time since instead of at position, unless since is zero.
 func (f *Files) readOutput(name string, position int64, since time.Time, buf []byte) (c logs.Chunk, err error) {
 	err = f.withOutput(name, func(dir *os.File, file string) (err error) {
