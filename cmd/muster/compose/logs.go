@@ -37,6 +37,7 @@ func logsCommand(files *projectFiles) *cobra.Command {
 		var sources []logs.Source
 		var known map[string]string // the tasks that sources was built for
 		p, project := logs.NewPrinter(c, nodes, o), d.project()
+		p.TaskPrefixes = taskPrefixes(project)
 		err = p.Run(func() (_ []logs.Source, more bool, err error) {
 			if known != nil {
 				if d, err = fetchDeployed(c.Context(), nodes, project); err != nil {
@@ -45,7 +46,7 @@ func logsCommand(files *projectFiles) *cobra.Command {
 					d = d.named(args)
 				}
 			}
-			if more = d.mayRun(); known != nil && more && maps.Equal(known, d.logTasks()) {
+			if more = d.mayRun(); known != nil && more && maps.Equal(known, d.taskStates()) {
 				return sources, true, nil
 			}
 			period, err := d.findPeriod(p)
@@ -59,7 +60,7 @@ func logsCommand(files *projectFiles) *cobra.Command {
 			if sources, err = selectSources(all, on, number); err != nil && known == nil && !(o.Follow && more) {
 				return nil, false, err
 			}
-			known = d.logTasks()
+			known = d.taskStates()
 			return sources, more, nil
 		})
 		if err != nil || o.Follow { // following has reported each failure
@@ -157,8 +158,12 @@ func printLogTail(c *cobra.Command, nodes *client.Client, name, task string) {
 	toStderr := *c
 	toStderr.SetOut(c.ErrOrStderr())
 	s, err := taskclient.FindOutput(c, nodes, task)
+	p := logs.NewPrinter(&toStderr, nodes, logs.Options{Tail: new(15)})
 	if s.Name, s.Prefix, s.Both = name, name+" | ", true; err == nil {
-		err = logs.NewPrinter(&toStderr, nodes, logs.Options{Tail: new(15)}).Print(s)
+		err = p.Print(s)
+	}
+	if err == nil {
+		err = p.Incomplete()
 	}
 	if err != nil {
 		output.Notef(c, "%s: no log is available: %v", name, err)

@@ -66,6 +66,28 @@ func (d *deployed) logTasks() map[string]string {
 	return agents
 }
 
+// taskStates returns a value for each task of logTasks, which changes when the task starts or terminates.
+func (d *deployed) taskStates() map[string]string {
+	states := d.logTasks()
+	for _, a := range d.services {
+		for _, t := range *a.Tasks {
+			states[t.ID] += " " + t.State
+		}
+	}
+	for _, j := range d.jobs {
+		for _, id := range j.tasks() {
+			states[id] = strconv.Itoa(len(j.ActiveRuns))
+		}
+	}
+	return states
+}
+
+// taskPrefixes returns the beginnings of the task IDs of a project's services, and of its jobs.
+func taskPrefixes(project string) []string {
+	group := strings.TrimPrefix(projects.Group(project), "/") + "/"
+	return []string{strings.ReplaceAll(group, "/", "_"), strings.ReplaceAll(group, "/", ".")}
+}
+
 // logPeriod holds the IDs of the project's tasks in the period that the user has selected. It is nil for the default
 // period, in which the current containers have existed.
 type logPeriod map[string]bool

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,8 @@ import (
 	"muster/cmd/muster/serviceclient"
 	"muster/node/api/logsource"
 	"muster/node/client"
+	"muster/node/frameworks/definition"
+	"muster/node/frameworks/services/marathon"
 )
 
 func logsCommand() *cobra.Command {
@@ -24,7 +27,11 @@ func logsCommand() *cobra.Command {
 			return printAccessLog(c, nodes, o, args[0])
 		}
 		l := serviceLogs{Printer: logs.NewPrinter(c, nodes, o), cmd: c, nodes: nodes}
-		if err := l.begin(args[0]); err != nil {
+		err := l.begin(args[0])
+		if cli.HasStatus(err, http.StatusNotFound) {
+			return l.printDeleted(args[0], err)
+		}
+		if err != nil {
 			return err
 		}
 		if o.Follow {
@@ -35,6 +42,7 @@ func logsCommand() *cobra.Command {
 	c := cli.ServiceCommand("logs SERVICE", "Print or search a service's output", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Prints the standard output and standard error of every task in a period, including tasks that have crashed or
 were replaced. The period begins with the service's current version, unless you pass --since, --until or --grep.
+The output of a deleted service stays readable for as long as its sandboxes exist.
 
 It warns about output that is unavailable, and exits with 1 if an instance or a selected node is offline.
 
@@ -130,7 +138,10 @@ func (l *serviceLogs) printOnce() error {
 	}
 
 	sources := l.sources()
-	if l.Print(sources...) == nil && missing == nil && !l.HasOutput() {
+	if err := l.Print(sources...); err != nil {
+		return err
+	}
+	if len(l.Failures()) == 0 && missing == nil && !l.HasOutput() {
 		l.Notef("%s", l.explainNoOutput(len(sources)))
 	}
 	l.noteFailedTasks(sources)
@@ -142,6 +153,47 @@ func (l *serviceLogs) printOnce() error {
 		l.Notef("add --since %dh to include earlier tasks", hours)
 	}
 	return l.Incomplete(missing...)
+}
+
+// printDeleted prints the output of a service that no longer exists. It returns notFound if no task of it is known.
+func (l *serviceLogs) printDeleted(id string, notFound error) (err error) {
+	l.history, err = l.History(logsource.Query{Service: id})
+	if err != nil || len(l.history.Tasks) == 0 {
+		return notFound
+	}
+	l.app = &marathon.App{App: &definition.App{ID: "/" + strings.Trim(id, "/")}}
+	l.Selection, err = resolve.Select(l.cmd, l.nodes)
+	if err != nil {
+		return err
+	}
+
+	var sources []logs.Source
+	var agents []string
+	for _, t := range l.history.Tasks {
+		agents = append(agents, t.Agent)
+		if !l.covers(t) {
+			continue
+		}
+		s := l.replacedSource(t)
+		if len(l.history.Tasks) == 1 {
+			s.Prefix = ""
+		}
+		if t.Offline {
+			s.Err = logs.ErrOffline
+			s.Optional = false
+		}
+		sources = append(sources, s)
+	}
+	if err := l.Check(l.app.ID, agents); err != nil {
+		return err
+	}
+
+	l.Notef("%s has been deleted; this is the output of its tasks", l.app.ID)
+	l.Warn(l.history.Gaps...)
+	if err := l.Print(sources...); err != nil {
+		return err
+	}
+	return l.Incomplete()
 }
 
 // noteFailedTasks keeps the errors of replaced tasks from being mistaken for those of the running ones.
@@ -182,6 +234,7 @@ func (l *serviceLogs) follow() error {
 	// Later lists omit old tasks. They overlap, because a node may report the end of a task late.
 	const overlap = 10 * time.Minute
 
+	l.TaskPrefixes = []string{logsource.Query{Service: l.app.ID}.TaskPrefix()}
 	var known []string // offline nodes
 	first := true
 	return l.Run(func() ([]logs.Source, bool, error) {

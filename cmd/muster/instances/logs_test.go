@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/api/logreader/logtest"
 	"muster/node/api/logsource"
+	"muster/node/api/logstream"
 	"muster/node/api/nodetable"
 )
 
@@ -29,12 +31,18 @@ func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
 	}
 }
 
-// webAPI serves a service with the given fields and task history. Instance 2 has no sandbox.
+// webAPI serves a service with the given fields, unless they are empty, and its task history. Instance 2 has no sandbox.
 func webAPI(app, history string) http.HandlerFunc {
+	files := &logtest.Files{}
+	for _, n := range []string{"1", "3", "4"} {
+		for _, sandbox := range []string{"instance-" + n, logsource.SandboxPath("", "web.instance-"+n+"._app.1")} {
+			files.Write(sandbox+"/stdout", "stdout of "+n+"\n", 1)
+			files.Write(sandbox+"/stderr", "stderr of "+n+"\n", 2)
+		}
+	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		file := r.URL.Query().Get("path")
 		switch {
-		case r.URL.Path == "/v2/apps/web":
+		case r.URL.Path == "/v2/apps/web" && app != "":
 			fmt.Fprintf(w, `{"app": {"id": "/web", %s}}`, app)
 		case r.URL.Path == "/muster/v1/nodes":
 			io.WriteString(w, `{"nodes": [{"peer": "P", "agent_id": "A", "alive": true}]}`)
@@ -42,19 +50,23 @@ func webAPI(app, history string) http.HandlerFunc {
 			io.WriteString(w, `{}`)
 		case r.URL.Path == logsource.Path:
 			io.WriteString(w, history)
-		case strings.HasSuffix(r.URL.Path, "/health"):
-			w.WriteHeader(http.StatusOK)
-		case file == "" || strings.Contains(file, "instance-2"):
+		case r.URL.Path == logstream.Path:
+			files.ServeHTTP(w, r)
+		case r.URL.Path != "/health":
 			http.NotFound(w, r)
-		default:
-			_, instance, _ := strings.Cut(file, "instance-")
-			text := fmt.Sprintf("%s of %.1s\n", file[strings.LastIndex(file, "/")+1:], instance)
-			w.Header().Set("Muster-Position", r.URL.Query().Get("position"))
-			w.Header().Set("Muster-End", fmt.Sprint(len(text)))
-			if r.URL.Query().Get("position") == "0" {
-				io.WriteString(w, text)
-			}
 		}
+	}
+}
+
+func TestLogsOfADeletedServiceComeFromItsSandboxes(t *testing.T) {
+	const history = `{"tasks": [{"id": "1", "agent": "A", "sandbox": "instance-1", "ended": "2020-01-03T00:00:00Z"}]}`
+	got, err := execute(t, webAPI("", history), "logs", "web")
+	want := "muster: /web has been deleted; this is the output of its tasks\nstdout of 1\nstderr of 1\n"
+	if err != nil || got != want {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+	if _, err := execute(t, webAPI("", `{"tasks": []}`), "logs", "web"); err == nil {
+		t.Error("a service that never existed is no error")
 	}
 }
 

@@ -123,11 +123,12 @@ func incarnationOf(task string) int {
 	return incarnation
 }
 
-// sourcesOf returns a source for each container of an instance. A failing instance has a note. Only such an instance is
-// returned if its node is offline, because the cluster may have kept the end of its output.
+// sourcesOf returns a source for each container of an instance. A failing instance has a note. If its node is offline,
+// the cluster may have kept the end of its output. Other instances of offline nodes are returned only to be followed.
 func (l *serviceLogs) sourcesOf(t marathon.Task, done bool, note string) (all []logs.Source) {
 	offline := l.IsOffline(t.SlaveID)
-	if offline && note == "" {
+	awaited := offline && note == "" && !done && l.Follow
+	if offline && note == "" && !awaited {
 		return nil
 	}
 	if l.Filtered { // otherwise scripts rely on the host names
@@ -146,13 +147,14 @@ func (l *serviceLogs) sourcesOf(t marathon.Task, done bool, note string) (all []
 	add := func(task, dir, name string) {
 		s := l.newSource(task, t.SlaveID, t.Host, logsource.SandboxPath(l.history.Framework, executor)+dir)
 		s.Prefix = name + "  "
-		s.Done = done || offline
+		s.Done = done || (offline && !awaited)
+		s.Offline = offline
 		if note != "" {
 			s.Note = note
 			s.Both = true
 			s.Kept = l.similarFailures(s.Name)
 		}
-		if offline {
+		if offline && !awaited {
 			s.Err = logs.ErrOffline
 		}
 		all = append(all, s)

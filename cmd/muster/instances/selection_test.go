@@ -11,6 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/node/api/logreader/logtest"
+	"muster/node/api/logsource"
+	"muster/node/api/logstream"
 	"muster/node/api/nodetable"
 )
 
@@ -28,11 +31,15 @@ func execute(t *testing.T, api http.HandlerFunc, args ...string) (string, error)
 	return out.String(), err
 }
 
-// shopsAPI serves a service with an instance in each shop. shop0 is offline, and the others ignore grep.
+// shopsAPI serves a service with an instance in each shop. shop0 is offline.
 // With an empty table, the request for it fails.
 func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) http.HandlerFunc {
 	var tasks, nodes []string
+	files := &logtest.Files{}
 	for i := range shops {
+		for _, name := range []string{"/stdout", "/stderr"} {
+			files.Write(logsource.SandboxPath("", fmt.Sprintf("till.instance-%d._app.1", i))+name, "ok\njam", 1)
+		}
 		tasks = append(tasks, fmt.Sprintf(`{"id": "till.instance-%d._app.1", "slaveId": "A%[1]d", "host": "h%[1]d"}`, i))
 		nodes = append(nodes, fmt.Sprintf(`{"peer": "P%d", "agent_id": "A%[1]d", "name": "shop%[1]d", "alive": %t}`, i, i > 0))
 	}
@@ -49,12 +56,10 @@ func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) htt
 			http.Error(w, "the table is broken", http.StatusInternalServerError)
 		case path == nodetable.Path:
 			io.WriteString(w, table)
+		case path == logstream.Path:
+			files.ServeHTTP(w, r)
 		case strings.Contains(path, "/P0/"), r.Method != http.MethodGet:
 			t.Errorf("unexpected request for %s", path)
-		case strings.HasSuffix(path, "/output"):
-			w.Header().Set("Muster-Position", "0")
-			w.Header().Set("Muster-End", "6")
-			io.WriteString(w, "ok\njam")
 		default:
 			io.WriteString(w, `{}`)
 		}
@@ -68,7 +73,7 @@ func TestLogsOfManyShopsSkipOfflineNodes(t *testing.T) {
 	if strings.Count(got, "  jam\n") != 2*(shops-1) || strings.Contains(got, "ok") || !strings.Contains(got, "h7  jam") {
 		t.Errorf("got %.200q", got)
 	}
-	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (shop0)") || requests.Load() > 2*2*shops+5 {
+	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (shop0)") || requests.Load() > 10 {
 		t.Errorf("got %v after %d requests", err, requests.Load())
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/resolve"
+	"muster/node/api/logsource"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
@@ -27,6 +28,7 @@ func logsCommand() *cobra.Command {
 			return err
 		}
 		p := logs.NewPrinter(c, nodes, l.Options)
+		p.TaskPrefixes = []string{logsource.Query{Job: args[0]}.TaskPrefix()}
 		if err := l.applyPeriod(c, nodes, p, args, path); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/node/api/logsource"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
@@ -56,7 +57,9 @@ func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 	printer := *c
 	printer.SetContext(ctx)
 	path := jobPath(job, "runs", id)
-	go func() { printed <- l.print(&printer, nodes, logs.NewPrinter(&printer, nodes, l.Options), path) }()
+	p := logs.NewPrinter(&printer, nodes, l.Options)
+	p.TaskPrefixes = []string{logsource.Query{Job: job}.TaskPrefix() + id}
+	go func() { printed <- l.print(&printer, nodes, p, path) }()
 
 	r, err := showProgress(c, nodes, job, id)
 	if err != nil { // the run has not ended

@@ -22,8 +22,9 @@ import (
 )
 
 const (
-	accessInterval = 500 * time.Millisecond // longer than the time for which an ingress node holds back a line
-	relistInterval = 5 * time.Second        // how often a follower checks for new ingress nodes
+	accessInterval  = 500 * time.Millisecond // longer than the time for which an ingress node holds back a line
+	relistInterval  = 5 * time.Second        // how often a follower checks for new ingress nodes
+	concurrentReads = 32
 )
 
 // AddAccessFlag adds --access to a command that has the flags of AddFlags.
@@ -46,7 +47,8 @@ type accessLogs struct {
 	on       *resolve.Selection
 	first    logsource.Selection // what a new stream requests
 	streams  []*accessStream
-	listed   time.Time // when the ingress nodes were listed
+	listed   time.Time     // when the ingress nodes were listed
+	slots    chan struct{} // holds a value for each request in progress
 }
 
 // PrintAccess prints the access logs of the services with the given IDs, oldest line first. The command's selectors
@@ -55,7 +57,7 @@ func (p *Printer) PrintAccess(services ...string) (err error) {
 	ctx, stop := context.WithCancel(p.cmd.Context())
 	defer stop()
 
-	a := &accessLogs{Printer: p, services: services}
+	a := &accessLogs{Printer: p, services: services, slots: make(chan struct{}, concurrentReads)}
 	a.first = logsource.Selection{Since: p.Since.Time, Until: p.Until.Time, Tail: p.Tail}
 	if p.Grep != nil {
 		a.first.Grep = p.Grep.String()
@@ -111,7 +113,7 @@ func (a *accessLogs) listNodes(ctx context.Context) error {
 			continue
 		}
 		for _, service := range a.services {
-			s := &accessStream{printer: a.Printer, node: node, service: service, next: a.first}
+			s := &accessStream{printer: a.Printer, slots: a.slots, node: node, service: service, next: a.first}
 			a.streams = append(a.streams, s)
 		}
 	}
@@ -125,11 +127,13 @@ func (a *accessLogs) printExisting(ctx context.Context) error {
 	}
 
 	// Each node has sent its own tail.
-	tail := &tailBuffer{to: a.cmd.OutOrStdout(), limit: *a.Tail}
-	if err := a.merge(ctx, tail, nil); err != nil {
+	var tails strings.Builder
+	if err := a.merge(ctx, &tails, nil); err != nil {
 		return err
 	}
-	return tail.flush()
+	lines := slices.Collect(strings.Lines(tails.String()))
+	_, err := io.WriteString(a.cmd.OutOrStdout(), strings.Join(lines[max(len(lines)-*a.Tail, 0):], ""))
+	return err
 }
 
 // follow prints new lines until the period ends. Nodes write in batches, so it holds each line back for one interval,
@@ -199,7 +203,7 @@ func (a *accessLogs) merge(ctx context.Context, to io.Writer, holdBack func(line
 		// The node has escaped the client's text, but the node itself may be untrusted.
 		batch.WriteString(output.Escape(a.prefix(oldest)+oldest.lines[0]) + "\n")
 		oldest.lines = oldest.lines[1:]
-		a.hasOutput.Store(true)
+		a.hasOutput = true
 		if batch.Len() < batchSize {
 			continue
 		}

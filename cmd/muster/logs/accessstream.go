@@ -14,6 +14,7 @@ var errNoAccessLog = errors.New("the node has no access log until it is upgraded
 // accessStream is the progress in the access log of one service on one node.
 type accessStream struct {
 	printer *Printer
+	slots   chan struct{} // see accessLogs
 	node    logsource.AccessNode
 	service string
 	next    logsource.Selection
@@ -47,12 +48,11 @@ func (s *accessStream) request(ctx context.Context) {
 	query.Set("node", s.node.Peer)
 	query.Set("service", s.service)
 	go func() {
-		p := s.printer
-		p.slots <- struct{}{}
-		defer func() { <-p.slots }()
+		s.slots <- struct{}{}
+		defer func() { <-s.slots }()
 
 		var r accessResponse
-		r.err = p.nodes.GetJSON(ctx, logsource.AccessPath+"?"+query.Encode(), &r.page)
+		r.err = s.printer.nodes.GetJSON(ctx, logsource.AccessPath+"?"+query.Encode(), &r.page)
 		response <- r
 	}()
 }

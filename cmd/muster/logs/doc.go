@@ -1,5 +1,4 @@
-// Package logs prints the output of tasks. A command lists its tasks as sources, and a Printer reads, filters, merges
-// and follows them. Containers write directly to their files, so the order between two streams and the times of lines
-// come from the node's samples of the files' lengths. A Printer also merges a service's access logs from all ingress
-// nodes.
+// Package logs prints the output of tasks. A command lists its tasks as sources, and a Printer requests them as one
+// stream, which the nodes select, merge and follow. The Printer formats the lines, and holds the positions from which it
+// resumes after a failure. It also merges a service's access logs from all ingress nodes.
 package logs

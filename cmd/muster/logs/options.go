@@ -16,7 +16,7 @@ type Layout int
 // Values of Layout.
 const (
 	Plain       Layout = iota // the exact bytes of one task after another
-	Interleaved               // whole lines, as they arrive from the nodes
+	Interleaved               // whole lines, merged by time
 	Merged                    // as in Docker Compose: one replica after another, with both streams on standard output
 )
 
@@ -28,6 +28,8 @@ type Options struct {
 	Tail                                 *int // number of existing lines to print [all]
 	Since, Until                         cli.TimeValue
 	Grep                                 *regexp.Regexp
+
+	verbatim bool // escape nothing, because the output is that of the user's own command
 }
 
 // AddFlags adds the flags that all commands for logs have.
@@ -71,11 +73,6 @@ func (o *Options) Stream() string {
 
 // HasPeriod reports whether the user has named a period.
 func (o *Options) HasPeriod() bool { return !o.Since.Time.IsZero() || !o.Until.Time.IsZero() }
-
-// needsTimes reports whether reads must include times, which a node cannot combine with a search.
-func (o *Options) needsTimes() bool {
-	return o.Timestamps || !o.Until.Time.IsZero() || o.Layout == Merged && o.Grep == nil
-}
 
 func (o *Options) isAfterUntil(t time.Time) bool {
 	return !o.Until.Time.IsZero() && !t.Before(o.Until.Time)

@@ -1,32 +1,18 @@
 package logs
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
-)
-
-const (
-	concurrentReads  = 32
-	readInterval     = 200 * time.Millisecond
-	intervalPerQueue = 10 * time.Millisecond // lengthens readInterval if there are many instances
-	maxListInterval  = 2 * time.Second       // slow lists burden the leader, so they are requested less often
 )
 
 // Source is a task whose output is printed.
@@ -34,46 +20,50 @@ type Source struct {
 	Task, Agent string
 	Sandbox     string // its path in the agent's files API
 	Name        string // of its instance or node
-	Sequence    string // sources with the same value are printed in order [Name]
+	Sequence    string // if set, even the layout Interleaved prints the sources in order
 	Prefix      string // of each line
 	Note        string // printed before its output
 
 	Both     bool  // print standard error too
 	Done     bool  // the task writes no more output
-	Replaced bool  // its lines count toward the tail of the next source
+	Replaced bool  // its lines count toward the tail of the next source with the same Sequence, or else Name
 	Optional bool  // a failure to read it is only a warning
+	Offline  bool  // the caller has already warned that its node is offline
 	Err      error // why its node cannot be queried, if that is already known
 	// Kept selects the failures whose stored output replaces an unavailable sandbox [those of Task].
 	Kept func(apitypes.TaskFailure) bool
 }
 
-// Printer copies the output of tasks to a command's output. It prints each byte only once.
+// Printer copies the output of tasks to a command's output. It prints each byte only once. Only Notef and Warn are safe
+// for concurrent use.
 type Printer struct {
 	Options
+	// TaskPrefixes holds the beginnings of the IDs of all tasks that Run may list.
+	TaskPrefixes []string
+
 	cmd    *cobra.Command
 	nodes  *client.Client
-	agents *resolve.AgentClients
-	queues map[string]*queue // only the caller's goroutine uses the map
+	shared output.SharedOutput
+	warned sync.Map // the texts that Warn has printed
 
-	slots     chan struct{} // holds a value for each read in progress
-	shared    output.SharedOutput
-	hasOutput atomic.Bool
-	warned    sync.Map // the texts that Warn has printed
+	readers map[string]*reader // by task ID; one that is no longer listed keeps its position, because it may return
+	open    []*reader          // those of the latest listing that had more to read, in order
+	more    bool               // further listings follow
+	tail    *tailBuffer        // nil unless the existing output is still being collected
 
-	mu      sync.Mutex
-	skipped map[[2]string][]string // task IDs by name and cause; guarded by mu
+	hasListing bool
+	hasOutput  bool
+	skipped    map[[2]string][]string        // task IDs by name and cause
+	failures   func() []apitypes.TaskFailure // requests the list once for each stream
 }
 
 // NewPrinter returns a Printer that has printed nothing.
 func NewPrinter(c *cobra.Command, nodes *client.Client, o Options) *Printer {
-	return &Printer{
-		Options: o, cmd: c, nodes: nodes, agents: resolve.NewAgentClients(c, nodes), queues: map[string]*queue{},
-		slots: make(chan struct{}, concurrentReads), skipped: map[[2]string][]string{},
-	}
+	return &Printer{Options: o, cmd: c, nodes: nodes, readers: map[string]*reader{}, skipped: map[[2]string][]string{}}
 }
 
 // HasOutput reports whether any source has written output, even if the options have excluded it.
-func (p *Printer) HasOutput() bool { return p.hasOutput.Load() }
+func (p *Printer) HasOutput() bool { return p.hasOutput }
 
 // Notef prints a message to standard error, between two lines of output.
 func (p *Printer) Notef(format string, args ...any) {
@@ -84,43 +74,51 @@ func (p *Printer) Notef(format string, args ...any) {
 	})
 }
 
-// Run prints the sources that list returns. With Follow, it repeats that until list reports that there will be no more
-// output, or the user interrupts it. Of several sources with the same task, it uses the first. A source that cannot be
-// read does not stop the others: see Failures.
-func (p *Printer) Run(list func() (sources []Source, more bool, err error)) error {
+// listing is a result of a ListFunc.
+type listing struct {
+	sources []Source
+	more    bool
+	err     error
+}
+
+// ListFunc returns the current sources, and whether there may be more output in the future.
+type ListFunc func() (sources []Source, more bool, err error)
+
+// Run prints the sources that list returns. With Follow, it calls list again from another goroutine whenever one of
+// the TaskPrefixes' tasks changes, until there will be no more output or the user interrupts it. Of several sources
+// with the same task, it uses the first. A source that cannot be read does not stop the others: see Failures.
+func (p *Printer) Run(list ListFunc) error {
 	sources, more, err := list()
 	if err != nil {
 		return err
 	}
-	more = more && p.Follow
-	if p.readAll(sources, p.Tail, !more); more {
-		if sources, err = p.follow(sources, list); err == nil {
-			p.readAll(sources, nil, true)
-		}
+	first := listing{sources: sources, more: more && p.Follow}
+
+	ctx, stop := context.WithCancel(p.cmd.Context())
+	var lister sync.WaitGroup
+	defer lister.Wait()
+	defer stop()
+	updates := make(latestListing, 1)
+	if first.more {
+		lister.Go(func() { p.relist(ctx, list, first, updates) })
 	}
-	if finishErr := p.shared.Finish(); err == nil {
-		err = finishErr
-	}
+
+	err = p.print(first, updates)
 	if p.Follow && p.cmd.Context().Err() != nil { // Ctrl-C is the normal way to stop following
 		return nil
 	}
-	return cmp.Or(err, context.Cause(p.cmd.Context()))
+	return err
 }
 
-// Print prints the existing output of sources, and returns the result of Incomplete.
-func (p *Printer) Print(sources ...Source) error {
-	p.readAll(sources, p.Tail, true)
-	return p.Incomplete()
-}
+// Print prints the existing output of sources. As for Run, the failure of a source is no error.
+func (p *Printer) Print(sources ...Source) error { return p.print(listing{sources: sources}, nil) }
 
 // Failures returns why the latest read of a source has failed, by task ID.
 func (p *Printer) Failures() map[string]error {
 	failures := map[string]error{}
-	for _, q := range p.queues {
-		for task, r := range q.readers {
-			if r.err != nil {
-				failures[task] = r.err
-			}
+	for task, r := range p.readers {
+		if err := r.failure(); err != nil {
+			failures[task] = err
 		}
 	}
 	return failures
@@ -128,12 +126,8 @@ func (p *Printer) Failures() map[string]error {
 
 // Incomplete returns an error that lists the failures and the other reasons for missing output, if there are any.
 func (p *Printer) Incomplete(reasons ...string) error {
-	for _, q := range p.queues {
-		for _, r := range q.readers {
-			if r.err != nil {
-				reasons = append(reasons, fmt.Sprintf("%s: %v", r.Name, cli.DescribeError(r.err, p.nodes)))
-			}
-		}
+	for task, err := range p.Failures() {
+		reasons = append(reasons, fmt.Sprintf("%s: %v", p.readers[task].Name, cli.DescribeError(err, p.nodes)))
 	}
 	if slices.Sort(reasons); len(reasons) == 0 {
 		return nil
@@ -141,126 +135,75 @@ func (p *Printer) Incomplete(reasons ...string) error {
 	return fmt.Errorf("the output is incomplete: %s", output.JoinTruncated(slices.Compact(reasons), "; "))
 }
 
-// assign replaces the sources of all queues, and returns the queues in the order of their sources.
-func (p *Printer) assign(sources []Source) (ordered []*queue) {
-	next := map[*queue][]Source{}
-	for _, s := range sources {
-		name := cmp.Or(s.Sequence, s.Name)
-		if p.Layout == Plain {
-			name = ""
-		}
-		if p.queues[name] == nil {
-			p.queues[name] = &queue{printer: p, readers: map[string]*reader{}}
-		}
-		q := p.queues[name]
-		if next[q] = append(next[q], s); len(next[q]) == 1 {
-			ordered = append(ordered, q)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(p.queues)) {
-		q := p.queues[name]
-		if q.sources.Store(new(next[q])); next[q] == nil {
-			ordered = append(ordered, q)
-		}
-	}
-	return ordered
-}
+// apply makes a listing the current one. It reports whether the stream must be requested again.
+func (p *Printer) apply(l listing) (changed bool) {
+	before := p.describeUnfinished()
+	isFirst := !p.hasListing
+	p.hasListing = true
 
-func (p *Printer) readAll(sources []Source, tail *int, last bool) {
-	var reads errgroup.Group
-	if p.Layout != Interleaved {
-		reads.SetLimit(1)
-	}
-	for _, q := range p.assign(sources) {
-		reads.Go(func() error { q.read(tail, last); return nil })
-	}
-	_ = reads.Wait() // the errors are in the readers
-	p.reportSkipped()
-}
-
-// follow returns the final sources. Each queue has a goroutine, so that neither an unresponsive node nor the lack of a
-// leader delays the others.
-func (p *Printer) follow(sources []Source, list func() ([]Source, bool, error)) ([]Source, error) {
-	ctx, stop := context.WithCancel(p.cmd.Context())
-	var readers sync.WaitGroup
-	defer readers.Wait()
-	defer stop()
-	started, wait := map[*queue]bool{}, cli.Wait{}
-	if p.Layout != Plain { // services have no end to wait for
-		wait.MaxOutage = cli.Forever
-	}
-	update := func() {
-		queues := p.assign(sources)
-		for _, q := range queues {
-			if !started[q] {
-				started[q] = true
-				readers.Go(func() { q.follow(ctx, max(readInterval, time.Duration(len(queues))*intervalPerQueue)) })
-			}
-		}
-	}
-	update()
-	err := wait.Await(ctx, func() (bool, error) {
-		began := time.Now()
-		next, more, err := list()
-		if err != nil {
-			return false, err
-		}
-		sources, wait.Interval = next, min(max(readInterval, 20*time.Since(began)), maxListInterval)
-		update()
-		p.reportSkipped()
-		return !more || p.isAfterUntil(began), nil
-	})
-	return sources, err
-}
-
-// queue holds sources that are printed one after another. Only one goroutine at a time reads it.
-type queue struct {
-	printer *Printer
-	sources atomic.Pointer[[]Source]
-	readers map[string]*reader // by task ID; one that is no longer listed keeps its position, because it may return
-	open    []*reader          // those of the previous read
-}
-
-func (q *queue) follow(ctx context.Context, interval time.Duration) {
-	wait := cli.Wait{Interval: interval}
-	_ = wait.Await(ctx, func() (bool, error) { q.read(nil, false); return false, nil }) // it fails only if ctx is done
-}
-
-// read prints the new output of the queue, or only its tail. The last read also retries the sources that have failed.
-func (q *queue) read(tail *int, last bool) {
-	p := q.printer
-	var open []*reader
 	listed := map[string]bool{}
-	for _, s := range *q.sources.Load() {
+	var open []*reader
+	for _, s := range l.sources {
 		if listed[s.Task] {
 			continue
 		}
-		r := q.readers[s.Task]
-		if listed[s.Task] = true; r == nil {
-			r = p.newReader(s)
-			q.readers[s.Task] = r
+		listed[s.Task] = true
+		r := p.readers[s.Task]
+		if r == nil {
+			r = p.newReader(s, isFirst)
+			p.readers[s.Task] = r
 		}
-		if r.Source, r.finished = s, r.finished && s.Done; !r.finished || last && r.err != nil {
+
+		if s.Agent == "" && s.Err == nil {
+			s.Err = errNoAgent
+		}
+		r.Source = s
+		if !s.Done || (!l.more && r.failure() != nil) { // the last listing retries the sources that have failed
+			r.finished = false
+		}
+		if !r.finished {
 			open = append(open, r)
 		}
 	}
-	to := [2]io.Writer{p.cmd.OutOrStdout(), p.cmd.ErrOrStderr()}
-	for _, r := range q.open {
-		if !r.finished && !listed[r.Task] { // print the end of a task that has been replaced
-			r.print(to, nil, true)
+
+	// Print the end of the tasks that have been replaced.
+	replaced := slices.DeleteFunc(p.open, func(r *reader) bool { return r.finished || listed[r.Task] })
+	for _, r := range replaced {
+		r.Done = true
+	}
+	p.open = append(replaced, open...)
+
+	changed = p.more != l.more || !slices.Equal(before, p.describeUnfinished())
+	p.more = l.more
+	return changed
+}
+
+// describeUnfinished returns what a request would say about each task.
+func (p *Printer) describeUnfinished() (all []string) {
+	for _, r := range p.open {
+		if !r.finished {
+			all = append(all, fmt.Sprintln(r.Agent, r.Sandbox, r.Done, r.Err == nil))
 		}
 	}
-	q.open = open
-	var tails [2]tailBuffer
-	if tail != nil {
-		tails = [2]tailBuffer{{limit: *tail, to: to[0]}, {limit: *tail, to: to[1]}}
-		to = [2]io.Writer{&tails[0], &tails[1]}
-	}
-	for i, r := range open {
-		r.print(to, tail, last || r.Done)
-		continues := i < len(open)-1 && (p.Layout == Merged || r.Replaced) // a replica's tail spans its restarts
-		if tail != nil && !continues {
-			r.err = errors.Join(r.err, p.shared.Do(tails[0].to, tails[0].flush), p.shared.Do(tails[1].to, tails[1].flush))
+	return all
+}
+
+// skip records why the output of an optional source is unavailable, for reportSkipped.
+func (p *Printer) skip(s Source, err error) {
+	key := [2]string{s.Name, fmt.Sprint(cli.DescribeError(err, p.nodes))}
+	p.skipped[key] = append(p.skipped[key], s.Task)
+}
+
+// reportSkipped prints one warning for all tasks with the same name and cause, because there can be hundreds.
+func (p *Printer) reportSkipped() {
+	compare := func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }
+	for _, key := range slices.SortedFunc(maps.Keys(p.skipped), compare) {
+		tasks := p.skipped[key]
+		which := "task " + tasks[len(tasks)-1]
+		if len(tasks) > 1 {
+			which += " and " + output.Count(len(tasks)-1, "earlier task")
 		}
+		p.Notef("warning: %s: no output is available for %s: %s", key[0], which, key[1])
 	}
+	clear(p.skipped)
 }

@@ -2,48 +2,76 @@ package logs
 
 import (
 	"bytes"
-	"context"
-	"io"
+	"cmp"
 	"slices"
-
-	"muster/cmd/muster/output"
 )
 
-// tailBuffer keeps the last lines of its input.
+// tailBuffer collects the existing output. The nodes send the tail of each file, but one tail may span several files:
+// those of a replica's restarts, and both streams if they are printed together.
 type tailBuffer struct {
-	to    io.Writer
-	limit int
-	lines [][]byte
+	pieces    []piece
+	remaining map[*stream]*int // number of lines that the stream's tail still lacks
 }
 
-func (t *tailBuffer) Write(b []byte) (int, error) {
-	text := bytes.Clone(b)
-	if last := len(t.lines) - 1; last >= 0 && !bytes.HasSuffix(t.lines[last], []byte("\n")) {
-		text, t.lines = append(t.lines[last], b...), t.lines[:last]
-	}
-	t.lines = slices.AppendSeq(t.lines, bytes.Lines(text))
-	t.lines = t.lines[max(len(t.lines)-t.limit, 0):]
-	return len(b), nil
-}
-
-func (t *tailBuffer) flush() error {
-	text := string(bytes.Join(t.lines, nil))
-	t.lines = nil
-	_, err := io.WriteString(t.to, output.EscapeLog(t.to, text))
-	return err
-}
-
-// skipToTail skips output that cannot be among the last n lines of a stream. More than n lines may remain.
-func (r *reader) skipToTail(ctx context.Context, s *stream, n int) error {
-	first, err := r.fetch(ctx, s, s.position, 0)
-	for end := first.End; err == nil && end > first.Position+chunkSize; end -= chunkSize {
-		chunk, err := r.fetch(ctx, s, end-chunkSize, chunkSize)
-		if n -= bytes.Count(chunk.Data, []byte("\n")); err != nil {
-			return err
-		} else if n < 0 {
-			s.position = chunk.Position + uint64(bytes.IndexByte(chunk.Data, '\n')+1)
-			break
+func (p *Printer) newTailBuffer(lines int) *tailBuffer {
+	t := &tailBuffer{remaining: map[*stream]*int{}}
+	byName := map[string]*[2]int{} // for standard output and standard error
+	for _, r := range slices.Backward(p.open) {
+		name := cmp.Or(r.Sequence, r.Name)
+		if byName[name] == nil || (p.Layout != Merged && !r.Replaced) {
+			byName[name] = &[2]int{lines, lines}
+		}
+		for _, s := range r.streams {
+			if t.remaining[s] = &byName[name][0]; s.toStderr {
+				t.remaining[s] = &byName[name][1]
+			}
 		}
 	}
-	return err
+	return t
+}
+
+// printTail prints the last lines of the collected output, if there is any, and stops collecting.
+func (p *Printer) printTail() error {
+	t := p.tail
+	if t == nil {
+		return nil
+	}
+	p.tail = nil
+
+	t.trim()
+	for _, next := range t.pieces {
+		if err := p.add(next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trim removes the lines before each tail. As on the nodes, the unfinished line of a followed file does not count.
+func (t *tailBuffer) trim() {
+	atEnd := map[*stream]bool{}     // the file has ended, and none of its output has been examined yet
+	keepsLine := map[*stream]bool{} // the decision about the line whose later part has been examined
+	for s := range t.remaining {
+		keepsLine[s] = true
+	}
+
+	for i, next := range slices.Backward(t.pieces) {
+		s, remaining := next.stream, t.remaining[next.stream]
+		atEnd[s] = atEnd[s] || next.isEnd
+		start := len(next.data)
+		for remaining != nil && start > 0 {
+			if atEnd[s] || next.data[start-1] == '\n' {
+				keepsLine[s] = *remaining > 0
+				*remaining--
+			}
+			atEnd[s] = false
+			if !keepsLine[s] {
+				break
+			}
+			start = bytes.LastIndexByte(next.data[:start-1], '\n') + 1
+		}
+		if remaining != nil {
+			t.pieces[i].data = next.data[start:]
+		}
+	}
 }

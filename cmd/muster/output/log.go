@@ -53,23 +53,22 @@ func escapeLog(text string) string {
 // maxLine is the length at which a LogWriter breaks a line that it would otherwise have to buffer.
 const maxLine = 16 << 20
 
-// unfinishedLineDelay is how long a LogWriter waits for the end of a line before PrintUnfinished prints its beginning.
-const unfinishedLineDelay = 500 * time.Millisecond
+// UnfinishedLineDelay is how long a LogWriter waits for the end of a line before PrintUnfinished prints its beginning.
+const UnfinishedLineDelay = 500 * time.Millisecond
 
 // LogWriter copies a task's output with EscapeLog applied. The caller must call Flush at the end.
 type LogWriter struct {
 	To io.Writer
-	// Shared is common to all writers to the same output. With it or a Pattern, Write prints only complete lines.
-	Shared  *SharedOutput
-	Prefix  string         // of each line; it needs Shared
-	Pattern *regexp.Regexp // selects the lines to write [all]
+	// Shared is common to all writers to the same output. With it, Write prints only complete lines.
+	Shared *SharedOutput
+	Prefix string // of each line; it needs Shared
 
 	rest      []byte
 	heldSince time.Time // when PrintUnfinished first saw the current line
 	inLine    bool      // the beginning of the current line has been printed
 }
 
-func (l *LogWriter) writesLines() bool { return l.Shared != nil || l.Pattern != nil }
+func (l *LogWriter) writesLines() bool { return l.Shared != nil }
 
 func (l *LogWriter) Write(b []byte) (int, error) {
 	l.rest = append(l.rest, b...)
@@ -86,17 +85,20 @@ func (l *LogWriter) Write(b []byte) (int, error) {
 	return len(b), l.printLines(end)
 }
 
+// HoldsText reports whether the writer is waiting for the end of a line.
+func (l *LogWriter) HoldsText() bool { return l.writesLines() && len(l.rest) > 0 }
+
 // PrintUnfinished prints a line whose end is overdue, such as a prompt or a progress bar. The caller must call it
 // regularly, whenever it has written all available output. If another writer prints before the line is complete, the
-// rest appears on a line of its own. A Pattern applies to whole lines, so a writer with one keeps waiting.
+// rest appears on a line of its own.
 func (l *LogWriter) PrintUnfinished(now time.Time) error {
-	if l.Shared == nil || l.Pattern != nil || len(l.rest) == 0 {
+	if !l.HoldsText() {
 		return nil
 	}
 	if l.heldSince.IsZero() {
 		l.heldSince = now
 	}
-	if now.Sub(l.heldSince) < unfinishedLineDelay {
+	if now.Sub(l.heldSince) < UnfinishedLineDelay {
 		return nil
 	}
 	return l.print(l.take(completeLength(l.rest)))
@@ -170,16 +172,14 @@ func (l *LogWriter) write(text []byte) error {
 	return err
 }
 
-// formatLines applies the pattern and the prefix. If resumes is set, the first line already has its prefix.
+// formatLines applies the prefix. If resumes is set, the first line already has its prefix.
 func (l *LogWriter) formatLines(text []byte, resumes bool) (out []byte) {
 	if !l.writesLines() {
 		return text
 	}
 	prefix := Escape(l.Prefix)
+	out = make([]byte, 0, len(text)+len(prefix)*(1+bytes.Count(text, []byte("\n"))))
 	for line := range bytes.Lines(text) {
-		if l.Pattern != nil && !l.Pattern.Match(bytes.TrimSuffix(line, []byte("\n"))) {
-			continue
-		}
 		if !resumes {
 			out = append(out, prefix...)
 		}

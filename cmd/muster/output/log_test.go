@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -52,21 +51,18 @@ func TestUnfinishedLinesAppearWithoutMixing(t *testing.T) {
 		"a=x,b=1,wait,flush":               "a|x\nb|1\n",
 		"a=x\xe2\x82,wait,b=1\n,a=\xac\n":  "a|x\nb|1\na|€\n",
 		"a=x\x1b[3,wait,b=1\n,a=1my,flush": "a|x\nb|1\na|\x1b[31my\n",
-		"filtered=x,wait":                  "",
-		"filtered=x,wait,filtered=y\nx\n":  "x\n",
 	} {
 		var out strings.Builder
 		var shared SharedOutput
 		writers := map[string]*LogWriter{
 			"a": {To: &out, Shared: &shared, Prefix: "a|"}, "b": {To: &out, Shared: &shared, Prefix: "b|"},
-			"filtered": {To: &out, Shared: &shared, Pattern: regexp.MustCompile("x$")},
 		}
 		now := time.Unix(1, 0)
 		for step := range strings.SplitSeq(steps, ",") {
 			var err error
 			switch name, text, _ := strings.Cut(step, "="); name {
 			case "wait":
-				now = now.Add(unfinishedLineDelay)
+				now = now.Add(UnfinishedLineDelay)
 			case "flush":
 				err = errors.Join(writers["a"].Flush(), writers["b"].Flush())
 			default:

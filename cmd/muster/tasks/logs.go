@@ -39,6 +39,7 @@ func printLog(f *taskclient.Finder, o logs.Options, text string) error {
 	}
 	taskclient.NoteKubernetesPod(f.Cmd, t)
 	p, first := logs.NewPrinter(f.Cmd, f.Nodes, o), true
+	p.TaskPrefixes = []string{s.Task}
 	err = p.Run(func() ([]logs.Source, bool, error) {
 		if !first {
 			t = f.Refresh(t)

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"os/user"
 	"slices"
-	"sync"
 	"time"
 	"uuid"
 
@@ -18,9 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/nodewarnings"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
 	"muster/node/api/logsource"
 	"muster/node/apitypes"
@@ -161,7 +159,7 @@ type run struct {
 	tasks   map[string]*runTask // launched tasks, by task ID
 	failed  int
 	ended   int
-	logs    sync.WaitGroup
+	output  *logs.Attachment       // nil until a task's output is followed
 	running chan *mesos.TaskStatus // receives the update TASK_RUNNING of an interactive run
 
 	warnings *nodewarnings.Printer
@@ -172,7 +170,6 @@ type runTask struct {
 	agent  string // agent ID
 	host   string
 	states []mesos.TaskState // states in the order received
-	done   chan struct{}     // closed when the task has terminated
 }
 
 func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) {
@@ -274,10 +271,7 @@ func (r *run) run(ctx context.Context) error {
 		}
 		return r.handle(ctx, s, e)
 	}}, r.nodes)
-	for _, t := range r.tasks {
-		t.markDone()
-	}
-	r.logs.Wait()
+	r.stopFollowing(ctx)
 	switch {
 	case errors.Is(err, client.ErrLeft):
 		return taskclient.Interrupted(fmt.Errorf("interrupted, but the cluster is unreachable: the tasks keep running until the framework's failover timeout expires; to kill them sooner, run `muster framework rm %s`", r.id))
@@ -440,7 +434,7 @@ func (r *run) fill(p *offerPlan, most int) {
 		r.waiting = r.waiting[1:]
 		p.free = p.free.Sub(need)
 		id := name + "." + uuid.New().String()[:8]
-		r.tasks[id] = &runTask{name: name, host: p.offer.GetHostname(), done: make(chan struct{}), agent: p.offer.GetAgentId().GetValue()}
+		r.tasks[id] = &runTask{name: name, host: p.offer.GetHostname(), agent: p.offer.GetAgentId().GetValue()}
 		p.tasks = append(p.tasks, &mesos.TaskInfo{
 			Name: &name, TaskId: &mesos.TaskID{Value: &id}, AgentId: p.offer.GetAgentId(),
 			Resources: need.Proto(), Command: r.command, Container: r.o.container(), Labels: r.o.taskLabels(),
@@ -465,14 +459,15 @@ func (r *run) handleUpdate(ctx context.Context, s *client.Session, status *mesos
 	case state == mesos.TaskState_TASK_RUNNING && r.o.isInteractive():
 		r.running <- status
 	case state == mesos.TaskState_TASK_RUNNING && r.o.follow:
-		r.follow(ctx, s, t, id)
+		r.follow(s, t, id)
 	case state == mesos.TaskState_TASK_DROPPED && !started:
-		t.markDone()
 		delete(r.tasks, id)
 		r.waiting = append(r.waiting, t.name)
 		return s.Revive(ctx)
 	case state.Terminal():
-		t.markDone()
+		if r.output != nil {
+			r.output.MarkDone(id)
+		}
 		r.ended++
 		if state != mesos.TaskState_TASK_FINISHED {
 			r.failed++
@@ -484,35 +479,25 @@ func (r *run) handleUpdate(ctx context.Context, s *client.Session, status *mesos
 	return nil
 }
 
-func (t *runTask) markDone() {
-	select {
-	case <-t.done:
-	default:
-		close(t.done)
+// follow copies the task's output until the task has terminated. It is the user's own command, so nothing is escaped.
+func (r *run) follow(s *client.Session, t *runTask, id string) {
+	if r.output == nil {
+		c := *r.cmd
+		if r.out.json { // keep standard output valid JSON
+			c.SetOut(r.cmd.ErrOrStderr())
+		}
+		r.output = logs.Attach(&c, r.nodes)
 	}
+	sandbox := logsource.SandboxPath(s.FrameworkID().GetValue(), id)
+	r.output.Add(logs.Source{Task: id, Agent: t.agent, Sandbox: sandbox, Name: t.name})
 }
 
-const followEvery = 200 * time.Millisecond
-
-// follow copies the task's output until the task has terminated. It is the user's own command, so nothing is escaped.
-func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id string) {
-	path := logsource.SandboxPath(s.FrameworkID().GetValue(), id) + "/"
-	stdout := r.cmd.OutOrStdout()
-	if r.out.json { // keep standard output valid JSON
-		stdout = r.cmd.ErrOrStderr()
+// stopFollowing waits for the remaining output of the tasks.
+func (r *run) stopFollowing(ctx context.Context) {
+	if r.output == nil {
+		return
 	}
-	r.logs.Go(func() {
-		agent, err := resolve.AgentClient(r.cmd, r.nodes, t.agent)
-		if err != nil {
-			r.out.note("%s: failed to follow its output: %v", t.name, cli.DescribeError(err, r.nodes))
-			return
-		}
-		for name, out := range map[string]io.Writer{"stdout": stdout, "stderr": r.cmd.ErrOrStderr()} {
-			r.logs.Go(func() {
-				if _, err := agent.Follow(ctx, path+name, 0, out, followEvery, t.done); err != nil && ctx.Err() == nil {
-					r.out.note("%s: failed to follow its %s: %v", t.name, name, cli.DescribeError(err, agent))
-				}
-			})
-		}
-	})
+	if err := r.output.Close(); err != nil && ctx.Err() == nil {
+		r.out.note("failed to follow the output: %v", cli.DescribeError(err, r.nodes))
+	}
 }
