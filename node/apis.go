@@ -93,7 +93,8 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []feature.Route { return n.forwarder.ClientRoutes(feature.Tell) })
 	agentAPI = lazyHandler(func() http.Handler {
-		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, slices.Concat(own(), diagnosis))
+		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
+			slices.Concat(own(), diagnosis, n.logAPI.AgentRoutes()))
 	})
 	return lazyHandler(func() http.Handler {
 		cluster := slices.Concat(own(), n.forwarder.ClientRoutes(feature.Services))

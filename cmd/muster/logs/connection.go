@@ -44,7 +44,8 @@ func (p *Printer) print(first listing, updates <-chan listing) error {
 		err = wait.Await(p.cmd.Context(), func() (bool, error) {
 			a := attempt{printer: p, updates: updates}
 			err := a.run()
-			if fatal = a.fatal; a.progressed && cli.IsOutage(err) {
+			fatal = a.fatal
+			if a.progressed && cli.IsOutage(err) {
 				return fatal != nil, nil // resume without a notice
 			}
 			return true, err
@@ -179,7 +180,8 @@ func (a *attempt) buildRequest() logstream.Request {
 		request.Grep = p.Grep.String()
 	}
 	for i, r := range a.readers {
-		if r.order = i; p.Layout == Interleaved && r.Sequence == "" {
+		r.order = i
+		if p.Layout == Interleaved && r.Sequence == "" {
 			r.order = 0
 		}
 		if r.Err != nil {
@@ -187,7 +189,8 @@ func (a *attempt) buildRequest() logstream.Request {
 			continue
 		}
 		for _, s := range r.streams {
-			if s.ended = s.skipped; !s.skipped {
+			s.ended = s.skipped
+			if !s.skipped {
 				a.streams = append(a.streams, s)
 				request.Files = append(request.Files, logstream.File{
 					Agent: r.Agent, Path: r.Sandbox + "/" + s.name, From: s.position, Done: r.Done, Order: r.order,
@@ -318,7 +321,8 @@ func receive(
 			return fmt.Errorf("%w: %w", client.ErrDisconnected, err)
 		}
 
-		if handle(frame); frame.Type == logstream.Finished {
+		handle(frame)
+		if frame.Type == logstream.Finished {
 			_, _ = frames.Next() // reading the end of the response lets the connection be reused
 			return nil
 		}

@@ -66,7 +66,8 @@ func (p *Printer) newReader(source Source, isFirstListing bool) *reader {
 	for i, s := range r.streams {
 		s.reader = r
 		s.toStderr = i == 1 && p.Layout != Merged && (p.Grep == nil || s.skipped) // all matches belong to the result
-		if s.out.To = p.cmd.OutOrStdout(); s.toStderr {
+		s.out.To = p.cmd.OutOrStdout()
+		if s.toStderr {
 			s.out.To = p.cmd.ErrOrStderr()
 		}
 		if p.Layout != Plain || p.Timestamps || source.Prefix != "" || p.Grep != nil {
@@ -188,7 +189,8 @@ func (p *Printer) add(next piece) error {
 	if next.isEnd {
 		return s.out.Flush()
 	}
-	if s.out.Prefix = s.reader.Prefix; p.NoPrefix {
+	s.out.Prefix = s.reader.Prefix
+	if p.NoPrefix {
 		s.out.Prefix = ""
 	}
 	if p.Timestamps && !next.time.IsZero() {
@@ -235,7 +237,8 @@ func (r *reader) readKeptOutput() (pieces []piece) {
 	}
 	var withOutput []apitypes.TaskFailure
 	err := p.nodes.GetJSON(p.cmd.Context(), apitypes.FailuresPath+"?task="+url.QueryEscape(f.Task), &withOutput)
-	if f = r.latestFailure(withOutput); err != nil || f == nil {
+	f = r.latestFailure(withOutput)
+	if err != nil || f == nil {
 		return nil
 	}
 

@@ -56,7 +56,8 @@ func (p *Printer) relist(ctx context.Context, list ListFunc, previous listing, u
 
 		began := time.Now()
 		sources, more, err := list()
-		if failed = err != nil; failed {
+		failed = err != nil
+		if failed {
 			return false, err
 		}
 		wait.Interval = min(max(minListInterval, 10*time.Since(began)), maxListInterval)

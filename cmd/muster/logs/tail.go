@@ -22,7 +22,8 @@ func (p *Printer) newTailBuffer(lines int) *tailBuffer {
 			byName[name] = &[2]int{lines, lines}
 		}
 		for _, s := range r.streams {
-			if t.remaining[s] = &byName[name][0]; s.toStderr {
+			t.remaining[s] = &byName[name][0]
+			if s.toStderr {
 				t.remaining[s] = &byName[name][1]
 			}
 		}

@@ -31,7 +31,8 @@ func TestWatchersShareOneInstanceUntilTheLastStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-changed
-	if stopSecond(); w.events != nil {
+	stopSecond()
+	if w.events != nil {
 		t.Error("the instance is still open")
 	}
 }

@@ -46,11 +46,11 @@ func New(cfg Config) *API { return &API{cfg: cfg} }
 func (a *API) Routes() []feature.Route {
 	return []feature.Route{streamRoute(a.merge), {
 		Pattern: "GET " + logstream.ChangesPath, Handle: a.serveChanges,
-		Audience: feature.Everyone, Protocol: feature.Services,
+		Audience: feature.Everyone, Protocol: feature.Services, Forwarders: feature.AnyMember,
 	}}
 }
 
-// AgentRoutes declares the route through which other nodes read this node's files.
+// AgentRoutes declares the route of the agent API, which reads only this node's files.
 func (a *API) AgentRoutes() []feature.Route { return []feature.Route{streamRoute(a.readOwnFiles)} }
 
 // sendFunc passes on a frame. It does not retain the frame's data.

@@ -165,7 +165,8 @@ func (s *session) open(ctx context.Context, f *file) {
 		start.Written = f.samples[len(f.samples)-1].Position
 		start.Earlier, rotated, err = s.seek(ctx, f)
 	}
-	if s.handleError(f, err); f.ended {
+	s.handleError(f, err)
+	if f.ended {
 		return
 	}
 
