@@ -214,6 +214,8 @@ func (o *visitor) signsInWithTokens() {
 	o.must(o.WaitForText("viewer in /shop", "web-shop.marathon.mesos"))
 	o.must(o.WaitForElement(".chart canvas"))
 	o.lacks(`.title .actions, #menu a[href="#/users"], #menu details, .problem`)
+	o.click("Logs")
+	o.must(o.WaitForText("Output", markup))
 	o.click("Sign out")
 	o.signIn("", admin.UserToken)
 	o.must(o.WaitForText("Scale", "Restart"))

@@ -36,6 +36,8 @@ func TestWebUIShowsCurrentStateOfTask_Long(t *testing.T) {
 	o.followsPortLink()
 	o.pastesIntoTerminal()
 	o.previewsOverwrittenFile()
+	o.filtersOutput()
+	o.resumesOutput()
 	o.noticesSuspendedDaemon()
 }
 
@@ -77,9 +79,46 @@ func (o taskPage) previewsOverwrittenFile() {
 }
 
 func (o taskPage) noticesSuspendedDaemon() {
+	const lastContact = "td[data-title='Last contact']"
+	o.click("Nodes")
+	o.must(o.WaitForList(lastContact, "now"))
 	o.must(o.at.Signal(syscall.SIGSTOP))
 	err := o.WaitForText("Data on this page is out of date", "The cluster is not responding")
+	if err == nil {
+		err = o.WaitForList(lastContact, "unknown")
+	}
 	o.must(o.at.Signal(syscall.SIGCONT))
 	o.must(err)
 	o.must(o.WaitForList(".banner"))
+}
+
+// print appends text to the task's stdout or stderr.
+func (o taskPage) print(stream, text string) {
+	file, err := os.OpenFile(filepath.Join(o.sandbox, stream), os.O_WRONLY|os.O_APPEND, 0)
+	o.must(err)
+	defer file.Close()
+	_, err = file.WriteString(text)
+	o.must(err)
+}
+
+const logOutput = "[aria-label=Output]"
+
+func (o taskPage) filtersOutput() {
+	o.print("stderr", "\x1b[31mERROR\x1b[0m: first\nother\n")
+	o.must(o.WaitForText("ERROR: first"))
+	o.print("stdout", "error: second\n")
+	o.must(o.WaitForText("error: second"))
+
+	o.must(o.Fill("[aria-label='Filter lines']", "error: "))
+	o.must(o.WaitForList(logOutput, "ERROR: first\nerror: second"))
+	o.must(o.WaitForList("p[role=status]"))
+}
+
+// resumesOutput checks that an interruption loses and repeats no line.
+func (o taskPage) resumesOutput() {
+	o.at.Kill()
+	o.must(o.WaitForText("out of date"))
+	o.print("stdout", "error: third\n")
+	o.at.MustStart()
+	o.must(o.WaitForList(logOutput, "ERROR: first\nerror: second\nerror: third"))
 }

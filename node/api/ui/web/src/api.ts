@@ -127,7 +127,7 @@ export const refresh = () => document.dispatchEvent(new Event("refresh"));
 export const agentURL = (agent: string, path: string) => `muster/v1/agents/${encodeURIComponent(agent)}/${path}`;
 
 /** repeat runs work immediately and then periodically while the page is visible. It returns a stop function. */
-export function repeat(work: (signal: AbortSignal) => Promise<void>, every: number): () => void {
+function repeat(work: (signal: AbortSignal) => Promise<void>, every: number): () => void {
   const stop = new AbortController();
   let timer = 0;
   let busy = false;

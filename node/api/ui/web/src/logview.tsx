@@ -1,67 +1,73 @@
 // The output of one or more tasks, with both streams merged by time.
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { failureOf, repeat, type Failure } from "./api";
-import { escapes, Reader, type Source } from "./logreader";
-import { download, OutputBox } from "./output";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { failureOf, type Failure } from "./api";
+import { number } from "./format";
+import { LogStream, type Source } from "./logstream";
+import { download, OutputBox, visibleText } from "./output";
 import { Choice, Problem } from "./parts";
 
-const maxShownLines = 5000;
-const pollsPerSecond = 12; // for all streams together
 const typingDelay = 300; // milliseconds before a filter is sent to the nodes
+const renderDelay = 100; // milliseconds in which frames are collected for one render
 
-/** useReaders follows the streams of the sources. Each is read separately, so a slow node delays no other. */
-function useReaders(sources: Source[], streams: string[], since: string, search: string): Reader[] {
-  const known = useMemo(() => new Map<string, Reader>(), [since, search]);
-  const current = useRef<Reader[]>([]);
-  const [, render] = useState({});
-
-  const earlier = new Map(known);
-  known.clear();
-  for (const source of sources) {
-    for (const stream of streams) {
-      const key = `${source.sandbox}/${stream}`;
-      const reader = earlier.get(key) ?? new Reader(source, stream, since, search);
-      reader.source = source;
-      known.set(key, reader);
-    }
-  }
-  current.current = [...known.values()];
-
+function useVisible(): boolean {
+  const [visible, set] = useState(!document.hidden);
   useEffect(() => {
-    let second = 0;
-    return repeat(async signal => {
-      const interval = Math.ceil(current.current.filter(r => r.source.live).length / pollsPerSecond) || 1;
-      second++;
-      current.current.forEach((reader, n) => {
-        if (reader.begun && (second + n) % interval !== 0) return;
-        void reader.update(signal).then(changed => changed && render({}));
-      });
-    }, 1000);
-  }, [known]);
-  return current.current;
+    const update = () => set(!document.hidden);
+    document.addEventListener("visibilitychange", update);
+    return () => document.removeEventListener("visibilitychange", update);
+  }, []);
+  return visible;
+}
+
+/** useLogStream follows the sources while the page is visible, because all tabs share six connections to a node. */
+function useLogStream(sources: Source[], streams: string[], since: string, search: string): LogStream {
+  const log = useMemo(() => new LogStream(since, search), [since, search]);
+  const visible = useVisible();
+  const [, render] = useState({});
+  log.select(sources, streams);
+
+  const selection = log.files.map(f => `${f.path} ${f.source.live}`).join();
+  // useEffect would let the previous response deliver lines of files that are no longer selected.
+  useLayoutEffect(() => {
+    if (!visible) return;
+    const stop = new AbortController();
+    let timer = 0;
+    void log.follow(stop.signal, () => {
+      timer ||= setTimeout(() => {
+        timer = 0;
+        render({});
+      }, renderDelay);
+    });
+    return () => stop.abort();
+  }, [log, selection, visible]);
+  return log;
 }
 
 /** Gaps has one line for each reason why output is missing, with the tasks to which it applies. */
-function Gaps({ readers }: { readers: Reader[] }) {
-  const reasons = [...new Set(readers.flatMap(r => r.gaps()))];
-  const tasksOf = (reason: string) => [...new Set(readers.filter(r => r.gaps().includes(reason)).map(r => r.source.label))];
+function Gaps({ log }: { log: LogStream }) {
+  const tasksByReason = new Map<string, Set<string>>();
+  for (const { error, omissions, source } of log.files) {
+    for (const reason of [error, ...omissions].filter(Boolean)) {
+      tasksByReason.set(reason, (tasksByReason.get(reason) ?? new Set<string>()).add(source.label));
+    }
+  }
   return (
     <>
-      {reasons.map(reason => (
+      {[...tasksByReason].map(([reason, tasks]) => (
         <p key={reason} class="dim above">
-          {reason}: {tasksOf(reason).join(", ")}
+          {reason}: {[...tasks].join(", ")}
         </p>
       ))}
     </>
   );
 }
 
-function explainEmpty(readers: Reader[], since: string, search: string): string {
-  if (readers.some(r => !r.begun)) return "…";
+function explainEmpty({ files }: LogStream, since: string, search: string): string {
+  if (files.some(f => !f.current)) return "…";
+  if (files.some(f => f.error)) return search ? "No lines match in the available output." : "No output is available.";
   if (search) return "No lines match the filter.";
-  if (readers.some(r => r.gaps().length > 0)) return "No output is available.";
   if (since) return "No output in this period.";
-  return readers.some(r => r.source.live) ? "No output yet." : "No output.";
+  return files.some(f => f.source.live) ? "No output yet." : "No output.";
 }
 
 /** Output shows the output of sources, which are sorted oldest first. since is an age such as 24h. */
@@ -76,14 +82,12 @@ export function Output({ sources, since = "" }: { sources: Source[]; since?: str
   }, [filter]);
 
   const streams = choice === "both" ? ["stdout", "stderr"] : [choice];
-  const readers = useReaders(sources, streams, since, search);
-  const lines = readers.flatMap(r => r.lines()).sort((a, b) => a.time - b.time);
+  const log = useLogStream(sources, streams, since, search);
+  const lines = log.lines();
+  const searching = filter !== search || (search !== "" && log.files.some(f => !f.current));
   const only = sources.length === 1 ? sources[0] : undefined;
   const width = Math.max(...sources.map(s => s.label.length)) + 2;
-  const text = lines
-    .slice(-maxShownLines)
-    .map(line => (only ? "" : line.reader.source.label.padEnd(width)) + line.text.replace(escapes, ""))
-    .join("\n");
+  const text = lines.map(line => (only ? "" : line.file.source.label.padEnd(width)) + visibleText(line.text)).join("\n");
   return (
     <section>
       <header>
@@ -103,10 +107,15 @@ export function Output({ sources, since = "" }: { sources: Source[]; since?: str
             </button>
           ))}
       </header>
-      <Problem failure={failure} />
-      <Gaps readers={readers} />
-      {lines.length > maxShownLines && <p class="dim above">Only the last {maxShownLines} lines of all tasks are shown</p>}
-      <OutputBox label="Output" text={text} empty={explainEmpty(readers, since, search)} />
+      <Problem failure={failure ?? log.failure} />
+      <Gaps log={log} />
+      {log.truncated && <p class="dim above">Only the last {number(lines.length)} lines are shown</p>}
+      {searching && (
+        <p class="dim above" role="status">
+          The search has not finished yet…
+        </p>
+      )}
+      <OutputBox label="Output" text={text} empty={explainEmpty(log, since, search)} />
     </section>
   );
 }

@@ -28,7 +28,6 @@ interface LogTask {
   id: string;
   agent: string;
   node: string;
-  offline?: boolean;
   sandbox: string;
   state: string;
   ended?: string;
@@ -47,7 +46,6 @@ function tasksOfRun(run: RunTasks, known: LogSources): LogTask[] {
     id: t.id,
     agent: t.agentId,
     node: byAgent.get(t.agentId)?.node ?? t.host,
-    offline: !!byAgent.get(t.agentId)?.offline,
     sandbox: `/frameworks/${known.framework}/executors/${t.id}/runs/latest`,
     state: t.status.toLowerCase(),
     ended: t.completedAt ?? "",
