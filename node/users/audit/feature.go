@@ -18,6 +18,9 @@ type Feature struct {
 	*Queue
 	stored *Log
 	limit  feature.MemberLimit
+
+	// NamesIn returns the value of Record.Names. It must be set before the feature serves requests, or stay nil.
+	NamesIn func(Record) string
 }
 
 // New returns the feature of a node that stores undelivered records in queueFile.
@@ -42,6 +45,9 @@ func (f *Feature) Routes() []feature.Route {
 	}
 }
 
+// Log returns the stored log.
+func (f *Feature) Log() *Log { return f.stored }
+
 // Lead implements feature.Feature.
 func (*Feature) Lead(*feature.Term) {}
 
@@ -64,9 +70,15 @@ func (f *Feature) flushBefore(next feature.Handler) feature.Handler {
 
 func (f *Feature) appendBatch(r *http.Request, records []Record) (any, error) {
 	from := feature.SenderOf(r)
-	if !from.Trusted {
-		for i := range records {
-			records[i].Node = from.Name // a worker cannot report in another node's name
+	for i := range records {
+		record := &records[i]
+		if !from.Trusted {
+			record.Node = from.Name // a worker cannot report in another node's name
+		}
+		record.Event = EventInfo{}
+		record.Names = ""
+		if f.NamesIn != nil {
+			record.Names = f.NamesIn(record.clipped())
 		}
 	}
 	if from.Confined {

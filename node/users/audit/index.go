@@ -2,7 +2,9 @@ package audit
 
 import (
 	"context"
+	"strconv"
 	"strings"
+	"time"
 
 	"muster/node/feature"
 	"muster/offers/lib/recent"
@@ -14,17 +16,31 @@ type index struct {
 	byFailure  map[bool]recent.ByConsumer[string] // the verified records, by user
 	ids        map[string]bool                    // of the verified records
 	unverified map[string]string                  // the user by key
+	events     recent.ByConsumer[string]          // by share
+	arrival    int64                              // the latest time of arrival in any key
 }
 
 func newIndex(term uint64, stored map[string][]byte) *index {
 	x := &index{
 		term: term, byFailure: map[bool]recent.ByConsumer[string]{false: {}, true: {}},
-		ids: map[string]bool{}, unverified: map[string]string{},
+		ids: map[string]bool{}, unverified: map[string]string{}, events: recent.ByConsumer[string]{},
 	}
+	newest := ""
 	for key, value := range stored {
 		x.add(key, userOf(value))
+		newest = max(newest, Position(key))
+	}
+	if newest != "" {
+		x.arrival, _ = strconv.ParseInt(newest[:16], 16, 64) // 0 if the key is damaged
 	}
 	return x
+}
+
+// nextArrival returns the time of arrival for a batch. It increases even if a clock is set back, so that a reader can
+// continue after the last Position that it has seen.
+func (x *index) nextArrival(now time.Time) int64 {
+	x.arrival = max(now.UnixNano(), x.arrival+1)
+	return x.arrival
 }
 
 func (x *index) add(key, user string) {
@@ -32,7 +48,12 @@ func (x *index) add(key, user string) {
 		x.unverified[key] = user
 		return
 	}
-	x.byFailure[strings.HasPrefix(key, failedPrefix)].Add(user, key)
+	if rest, isEvent := strings.CutPrefix(key, eventPrefix); isEvent {
+		share, _, _ := strings.Cut(rest, "/")
+		x.events.Add(share, key)
+	} else {
+		x.byFailure[strings.HasPrefix(key, failedPrefix)].Add(user, key)
+	}
 	x.ids[idOf(key)] = true
 }
 

@@ -53,12 +53,12 @@ func (l *Log) Append(ctx context.Context, records []Record) error {
 
 // appendRecords keeps failed requests under their own limit, so that they cannot push changes out of the log.
 func appendRecords(tx *feature.Tx[Record], x *index, records []Record, now time.Time) {
-	added := map[string]string{}
+	added, arrival := map[string]string{}, x.nextArrival(now)
 	for i, r := range records {
 		if r = r.clipped(); x.ids[r.ID] {
 			continue // the node did not receive the response to its previous attempt
 		}
-		key := fmt.Sprintf("%016x%02x/%s", now.UnixNano(), i, r.ID)
+		key := fmt.Sprintf("%016x%02x/%s", arrival, i, r.ID)
 		if r.Failed() {
 			key = failedPrefix + key
 		}
@@ -73,7 +73,8 @@ func appendRecords(tx *feature.Tx[Record], x *index, records []Record, now time.
 	delete(failed, Anonymous)
 	for _, key := range slices.Concat(
 		anonymous.Evict(maxAnonymous, maxAnonymous),
-		evict(failed, limits.FailedAuditRecords), evict(x.byFailure[false], limits.AuditRecords),
+		evict(failed, int(limits.FailedAuditRecords.Share), int(limits.FailedAuditRecords.Total)),
+		evict(x.byFailure[false], int(limits.AuditRecords.Share), int(limits.AuditRecords.Total)),
 	) {
 		tx.Delete(key)
 		delete(x.ids, idOf(key))
@@ -82,8 +83,8 @@ func appendRecords(tx *feature.Tx[Record], x *index, records []Record, now time.
 }
 
 // evict removes and returns the keys beyond a limit, and removes the users that have none left.
-func evict(byUser recent.ByConsumer[string], l *limits.Limit) []string {
-	evicted := byUser.Evict(int(l.Share), int(l.Total))
+func evict(byUser recent.ByConsumer[string], share, total int) []string {
+	evicted := byUser.Evict(share, total)
 	maps.DeleteFunc(byUser, func(_ string, keys []string) bool { return len(keys) == 0 })
 	return evicted
 }
@@ -95,7 +96,7 @@ type Query struct {
 	Limit int // return only this many of the newest records
 }
 
-// List returns the selected records, oldest first.
+// List returns the selected requests, oldest first.
 func (l *Log) List(q Query) ([]Record, error) {
 	all, err := l.table.List()
 	if err != nil {
@@ -103,7 +104,8 @@ func (l *Log) List(q Query) ([]Record, error) {
 	}
 	out := []Record{}
 	for _, r := range all {
-		if (q.User == "" || r.User == users.PersonOf(q.User)) && !r.Time.Before(q.Since) {
+		if !r.IsEvent() && (q.User == "" || r.User == users.PersonOf(q.User)) && !r.Time.Before(q.Since) {
+			r.Names = ""
 			out = append(out, r)
 		}
 	}

@@ -10,7 +10,10 @@ import (
 // Path is the route that lists records.
 const Path = "/muster/v1/audit"
 
-// Record describes one request that changed something, or tried to.
+// Unchanged is the target that a handler reports if a request has succeeded without changing anything.
+const Unchanged = "(unchanged)"
+
+// Record describes one request that changed something or tried to, or an event.
 type Record struct {
 	ID     string    `json:"id"`
 	Time   time.Time `json:"time"`             // on the node that received the request
@@ -24,6 +27,10 @@ type Record struct {
 
 	// Unverified means that a confined member has reported the record. Only Node is certain.
 	Unverified bool `json:"unverified,omitempty"`
+
+	// Only the leader sets these fields. 0.7.0 lists an event as a request.
+	Names string    `json:"names,omitempty" since:"8,optional"` // of the IDs in Action and Target, as a URL's query
+	Event EventInfo `json:"event,omitzero" since:"8,optional"`
 
 	session sessionPart
 }

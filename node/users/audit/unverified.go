@@ -30,6 +30,7 @@ func (l *Log) appendUnverified(ctx context.Context, peer string, records []Recor
 	}
 	return l.update(ctx, func(tx *feature.Tx[Record], x *index) {
 		lists, now := map[string][]string{}, time.Now().UTC()
+		arrival := x.nextArrival(now)
 		for _, key := range slices.Sorted(maps.Keys(x.unverified)) {
 			lists[path.Dir(key)] = append(lists[path.Dir(key)], key)
 		}
@@ -42,7 +43,7 @@ func (l *Log) appendUnverified(ctx context.Context, peer string, records []Recor
 			if r.Unverified = true; r.Time.After(now) {
 				r.Time = now // or it would always be listed as the newest
 			}
-			key := fmt.Sprintf("%s/%016x%02x%s", list, now.UnixNano(), i, id)
+			key := fmt.Sprintf("%s/%016x%02x%s", list, arrival, i, id)
 			tx.Put(key, r)
 			x.add(key, r.User)
 			lists[list] = append(lists[list], key)
