@@ -144,6 +144,8 @@ func (n *Node) assembleMaster() (err error) {
 // assembleAdministration creates the features for users, members, certificates and snapshots.
 func (n *Node) assembleAdministration() (err error) {
 	n.audit = audit.New(n.cfg.AuditQueueFile(), n.terms, n.forwarder, n.log)
+	n.events = n.newEvents()
+	n.audit.NamesIn = n.events.NamesIn
 	n.users = userapi.New(userapi.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
@@ -266,6 +268,7 @@ func (n *Node) assembleApplications() (err error) {
 		Shares:       n.master.Shares,
 		AwaitedNodes: n.rewinds.AwaitedNodes,
 		CheckTask:    precheck.Task,
+		Record:       n.recordWorkloadEvent,
 
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,

@@ -18,6 +18,7 @@ import (
 	"muster/node/config"
 	"muster/node/feature"
 	"muster/node/fleet/inventory"
+	"muster/node/fleet/nodehistory"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/outage"
 	"muster/node/fleet/rollout"
@@ -36,6 +37,7 @@ import (
 	"muster/node/membership/offsite"
 	"muster/node/membership/secure"
 	"muster/node/monitoring"
+	"muster/node/monitoring/events"
 	"muster/node/monitoring/failures"
 	"muster/node/monitoring/problemapi"
 	"muster/node/monitoring/servicemetrics"
@@ -113,6 +115,8 @@ type Node struct {
 	auth              *auth.Authenticator
 	access            *access.Control
 	audit             *audit.Feature
+	events            *events.Feature
+	history           *nodehistory.Feature
 	users             *userapi.Feature
 	sso               *sso.Feature
 	tls               *apitls.Feature
@@ -181,8 +185,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 			return nil, err
 		}
 	}
-	history := n.newHistory()
 	n.logAPI = n.newLogAPI()
+	n.history = n.newHistory()
 	n.features = []feature.Feature{
 		n.rewinds, // must be first
 		commitLog{n.terms, n.mesh, n.peers, log},
@@ -190,7 +194,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.network,
 		n.names,
 		n.reports,
-		n.inventory, history, n.newRemoval(history),
+		n.inventory, n.history, n.newRemoval(n.history),
 		n.usage, n.serviceMetrics,
 		n.problems,
 		n.webhooks, n.silences,
@@ -205,7 +209,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.users,
 		n.sso,
 		loginapi.New(loginapi.Config{Terms: n.terms, Caller: n.users.Caller, Users: n.users.Store().List}),
-		n.audit,
+		n.audit, n.events,
 		n.images,
 		n.rollouts,
 		feature.Routes(func() []feature.Route { return n.restartRoutes }),

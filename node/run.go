@@ -70,6 +70,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.webhooks.Run(ctx) })
 	g.Go(func() error { return n.failures.Run(ctx) })
 	g.Go(func() error { return n.inventory.Run(ctx) })
+	g.Go(func() error { return n.history.Run(ctx) })
 	g.Go(func() error { recoverBackups(); return nil })
 	g.Go(func() error { return n.departure.Run(ctx) })
 	g.Go(func() error { return n.departure.WatchRemoval(ctx, n.network.HandleRemoval) })

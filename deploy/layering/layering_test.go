@@ -154,7 +154,7 @@ var mayImport = map[string][]string{
 	"node/master":              {"offers", "node/link", "node/master/recording"},
 	"node/master/recording":    {"offers"},
 
-	"node/secrets":                 {"node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
+	"node/secrets":                 {"node/users/audit", "node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/migrate":                 {"consensus", "node/secrets/catalog", "node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/host", "p2p/identity"},
 	"node/rewind":                  {"node/link", "node/problems", "consensus", "isolate/lib/backoff", "offers", "p2p/host"},
 	"node/master/agentguard":       {"node/lib/statuslimit", "node/link", "offers"},
@@ -256,6 +256,7 @@ var mayImport = map[string][]string{
 	"node/fleet/outage":        {"node/problems", "offers/core/agents", "offers/registry"},
 	"node/monitoring/silence":  {"node/config/setting", "node/fleet/selector", "node/frameworks/definition", "node/problems", "node/users", "offers/acl", "offers/mesos", "offers/registry", "offers/tenant"},
 	"node/monitoring/failures": {"node/frameworks/services", "node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
+	"node/monitoring/events":   {"node/api/listing", "node/fleet/nodehistory", "node/frameworks/projects", "node/users", "isolate/lib/backoff", "offers"},
 	"node/monitoring/webhook":  {"node/problems", "node/users", "offers/registry"},
 	"node/fleet/removal":       {"node/apitypes", "node/problems", "isolate/lib/backoff", "offers/registry"},
 

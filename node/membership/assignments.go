@@ -33,7 +33,10 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 	if err != nil {
 		return nil, err
 	}
-	feature.ReportChanged(r.Context(), m.Name+" pool="+m.Pool)
+	feature.ReportChanged(r.Context(), m.Name)
+	if change.Pool != "" {
+		feature.ReportChanged(r.Context(), "pool="+m.Pool)
+	}
 	feature.ReportChanged(r.Context(), change.LabelChanges()...)
 	if err := term.Commit(r.Context(), op); err != nil {
 		return nil, err

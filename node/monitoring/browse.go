@@ -39,7 +39,7 @@ func (f *Feature) browseRoutes() []feature.Route {
 		}
 	}
 	add(feature.Everyone, "overview", "tasks", "task", "log-sources", "nodes")
-	add(feature.ClusterReaders, "sites", "frameworks", "roles", "offers", "events")
+	add(feature.ClusterReaders, "sites", "frameworks", "roles", "offers")
 	return append(routes, f.nodeTableRoute(feature.FromHTTPHandler(here)))
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"muster/node/feature"
 	"muster/node/secrets/catalog"
+	"muster/node/users/audit"
 	"muster/offers/resource"
 )
 
@@ -50,6 +51,7 @@ func (s *Store) set(
 	}
 	result := catalog.SetResult{Item: next.Item, Previous: old.Current, Restarts: []string{}, Jobs: []string{}}
 	if !result.Changed() && next.Scope == old.Scope && next.Deferred == old.Deferred {
+		feature.ReportChanged(ctx, audit.Unchanged)
 		return result, nil
 	}
 	uses, err := s.usesOf(ctx, next.Item, true)

@@ -83,7 +83,7 @@ func TestPages_Long(t *testing.T) {
 	o.findAnswer("which role uses how much", []string{"Advanced", "Roles"}, "Share", "MiB")
 	o.findAnswer("what is the role's quota", []string{"Advanced", "Frameworks", "speaker"},
 		"Why it is not receiving more offers")
-	o.findAnswer("what happened", []string{"Events"}, "victim", "killed", "registered")
+	o.findAnswer("what happened", []string{"Events"}, "framework victim", "registered", "became the leader")
 	o.findAnswer("what does the daemon log", []string{"Nodes", leader.Name, "Show log"}, "level=INFO",
 		"gc_disk_headroom")
 	o.navigateDuringFirstRender()

@@ -136,7 +136,6 @@ var endpoints = map[string]func(*cluster, listing.Query) (any, error){
 	"frameworks":  (*cluster).listFrameworks,
 	"roles":       (*cluster).listRoles,
 	"offers":      (*cluster).listOffers,
-	"events":      (*cluster).listEvents,
 }
 
 func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {

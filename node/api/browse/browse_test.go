@@ -133,7 +133,6 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 		"tasks?agent=S1":                  "",
 		"nodes?state=silent":              "node-b",
 		"frameworks?role=web":             "name of F0",
-		"events?kind=task&search=failed":  "shop-0",
 	} {
 		var got struct {
 			States map[string]int

@@ -18,15 +18,24 @@ type selectedChange struct {
 
 // serveAssign changes the pool and the trusted labels of the members that a selector matches.
 func (f *Feature) serveAssign(r *http.Request, change selectedChange) (any, error) {
-	selected, err := selectMembers(f.members(), change.Selector)
+	members := f.members()
+	selected, err := selectMembers(members, change.Selector)
 	if err != nil {
 		return nil, err
 	}
-	feature.ReportChanged(r.Context(), change.Selector.String())
 	if change.Pool != "" {
 		feature.ReportChanged(r.Context(), "pool="+change.Pool)
 	}
 	feature.ReportChanged(r.Context(), change.LabelChanges()...)
+	// The record has a limited size, and the UI selects by peer ID. So the changes come first, and then the names.
+	if len(change.Selector.Nodes) == 0 {
+		feature.ReportChanged(r.Context(), change.Selector.String())
+	}
+	for _, m := range members {
+		if selected[m.Peer] {
+			feature.ReportChanged(r.Context(), "member="+m.Name)
+		}
+	}
 	return f.cfg.AssignMembers(r.Context(), selected, change.AssignmentChange)
 }
 

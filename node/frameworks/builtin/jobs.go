@@ -17,6 +17,7 @@ func (b *Schedulers) jobEventReporter() func([]jobs.Event) {
 	skipped := b.cfg.Metrics.Counter("jobs/runs_skipped")
 	return func(events []jobs.Event) {
 		for _, e := range events {
+			b.recordJobEvent(e)
 			level := slog.LevelWarn
 			var attrs []slog.Attr
 			for _, a := range [][2]string{{"job_id", e.Job}, {"run_id", e.Run}, {"reason", e.Reason}} {

@@ -85,6 +85,8 @@ type Config struct {
 
 	// AuditFailure records that work has failed after its request was accepted.
 	AuditFailure func(action, target string)
+	// Record adds an event to the history of the cluster. It must not block.
+	Record func(Report)
 	// Issue records the issuer of a kubeconfig.
 	Issue users.IssueFunc
 

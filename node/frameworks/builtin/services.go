@@ -40,6 +40,7 @@ func (b *Schedulers) publishServiceEvents(all []services.Event) {
 		case e.Type == services.UsageWanted:
 			b.cfg.Terms.Current().Go(b.autoscale)
 		default:
+			b.recordServiceEvent(e)
 			public = append(public, e)
 		}
 	}

@@ -1,41 +1,45 @@
-import { ownerOf } from "./format";
 import { List, type Column } from "./list";
-import { Clock, FrameworkLink, NodeLink, State, TaskLink } from "./parts";
+import { Clock, JobLink, ProjectLink, ServiceLink } from "./parts";
+import { change, to, useRoute } from "./route";
 import type { EventRow } from "./types";
 
-/** isForeign reports whether an event is about a task that belongs to neither a service nor a job. */
-const isForeign = (e: EventRow) => e.kind === "task" && !ownerOf(e.task!);
+function Subject({ kind, subject }: EventRow) {
+  if (!subject) return null;
+  switch (kind) {
+    case "service":
+      return <ServiceLink id={subject} />;
+    case "job":
+      return <JobLink id={subject} />;
+    case "project":
+      return <ProjectLink name={subject} />;
+    case "node":
+      return <a href={to(["nodes"], { name: subject })}>{subject}</a>;
+  }
+  return <>{subject}</>;
+}
 
 const columns: Column<EventRow>[] = [
-  { title: "Time", sort: "time", phone: "bare", cell: e => <Clock at={e.time} /> },
+  { title: "Time", sort: "time", phone: "bare", cell: e => <Clock at={Date.parse(e.time) / 1000} /> },
   {
     title: "Subject",
     phone: "main",
-    cell: e =>
-      e.kind === "task" ? (
-        <TaskLink framework={e.framework!} id={e.task!} />
-      ) : e.kind === "node" ? (
-        <>
-          node <NodeLink id={e.agent!} name={e.node!} />
-        </>
-      ) : (
-        <>
-          framework <FrameworkLink id={e.framework!} name={e.framework_name!} />
-        </>
-      ),
+    cell: e => (
+      <>
+        <span class="dim">{e.kind}</span> <Subject {...e} />
+      </>
+    ),
   },
-  { title: "State", phone: "side", cell: e => <State of={e.what} /> },
-  { title: "Node", phone: "bare", cell: e => e.kind === "task" && <NodeLink id={e.agent!} name={e.node!} /> },
   {
-    title: "Framework",
-    minor: true,
-    has: isForeign,
-    cell: e => isForeign(e) && <FrameworkLink id={e.framework!} name={e.framework_name!} />,
+    title: "Event",
+    phone: "full",
+    cell: e => <span class={e.failed ? "why bad" : "why"}>{e.message}</span>,
   },
-  { title: "Reason", has: e => e.why, cell: e => <span class="why">{e.why}</span> },
+  {
+    title: "User",
+    has: e => e.user,
+    cell: e => e.user && <a href={to(["events"], { user: e.user })}>{e.user}</a>,
+  },
 ];
-
-const keyOf = (e: EventRow) => `${e.time} ${e.kind} ${e.task ?? e.agent ?? e.framework} ${e.what}`;
 
 export function EventList(p: {
   plain?: boolean;
@@ -43,14 +47,28 @@ export function EventList(p: {
   limit?: number;
   query?: Record<string, string | undefined>;
 }) {
-  return <List<EventRow> what="events" caption="Events" columns={columns} keyOf={keyOf} none="No events yet." {...p} />;
+  return (
+    <List<EventRow> what="events" caption="Events" columns={columns} keyOf={e => e.id} none="No events yet." {...p} />
+  );
 }
 
 export function Events() {
+  const { query } = useRoute();
+  const user = query.get("user") ?? undefined;
+  const subject = query.get("subject") ?? undefined;
   return (
     <>
-      <h1>Events</h1>
-      <EventList />
+      <div class="title">
+        <h1>Events</h1>
+        {(user || subject) && (
+          <p class="dim">
+            {subject && `of ${subject} `}
+            {user && `by ${user} `}
+            <button onClick={() => change({ user: "", subject: "" })}>Show all</button>
+          </p>
+        )}
+      </div>
+      <EventList query={{ user, subject }} />
     </>
   );
 }

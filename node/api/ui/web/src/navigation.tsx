@@ -95,7 +95,7 @@ export function Navigation({
           { title: "Sites", pages: ["sites"], icon: "sites", hidden: limited },
           { title: "Network", pages: ["network"], icon: "network", hidden: !network?.enabled && !network?.map.nodes },
           { title: "Tasks", pages: ["tasks", "task", "ended"], icon: "tasks" },
-          { title: "Events", pages: ["events"], icon: "events", hidden: limited },
+          { title: "Events", pages: ["events"], icon: "events" },
           { title: "Users", pages: ["users"], icon: "users", hidden: !may.manageUsers },
           { title: "Audit log", pages: ["audit"], icon: "audit", hidden: !may.manageUsers },
         ])}

@@ -21,7 +21,6 @@ const bad = [
   "unknown",
   "quarantined",
   "down",
-  "fell silent",
 ];
 const busy = [
   "staging",
@@ -58,7 +57,6 @@ export const tone = (state: string) =>
 // Labels for the states whose names in the API do not read well.
 const labels = new Map([
   ["silent", "unresponsive"],
-  ["fell silent", "became unresponsive"],
   ["awaited", "not re-registered"],
   ["runs", "running"],
   ["waits", "waiting"],

@@ -105,15 +105,13 @@ export interface OfferRow extends Amounts {
 
 export interface EventRow {
   mark?: string;
-  time: number;
+  id: string;
+  time: string;
   kind: string;
-  what: string;
-  task?: string;
-  framework?: string;
-  framework_name?: string;
-  agent?: string;
-  node?: string;
-  why?: string;
+  subject?: string;
+  user?: string;
+  message: string;
+  failed?: boolean;
 }
 
 export interface Overview {
