@@ -1,168 +1,168 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"sync"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/offers/mesos"
-	"muster/offers/mesos/master"
+	"muster/node/monitoring/events"
 )
 
+const (
+	recentEvents = 20               // how many events the command prints before it follows, if it has no flags
+	pollMargin   = 15 * time.Second // how late the response to a long poll may be
+)
+
+// eventOptions are the flags of `muster cluster events`.
+type eventOptions struct {
+	since, until          cli.TimeValue
+	subject, user, search string
+	limit                 uint
+	follow, raw           bool
+}
+
 func eventsCommand() *cobra.Command {
-	c := cli.QueryCommand("events", "Stream cluster events", printEvents)
-	c.Long = `Streams cluster events: changes to agents, frameworks, tasks, nodes, voters and the leader. Callers
-who may manage the cluster also see join token events and each step of a CA rotation.
+	var o eventOptions
+	c := cli.QueryCommand("events", "Show what happened and who changed what", o.run)
+	c.Long = `Shows the cluster's history: changes with their authors, the results of deployments and job runs,
+failed instances, frameworks, outages of nodes, and changes of the members, the voters and the leader. A user in a group
+sees only that group's events.
 
-With -o json, each line is an operator API event or has one of the types NODE_ADDED, NODE_UPDATED,
-NODE_REMOVED, LEADER_CHANGED, TOKEN_ADDED, TOKEN_USED, TOKEN_REVOKED, TOKEN_EXPIRED and
-AUTHORITY_CHANGED.
+Without flags, the command prints the latest 20 events and follows new ones. With a flag that selects events, it lists
+them and exits, unless --follow is given. Following continues through a change of leader, and skips no stored event.
 
-If the connection breaks, the command reconnects. Events that occur in between are not shown.`
+With --raw, it instead streams each change of an agent, framework, task or node, without a history. Callers who may
+manage the cluster also see join token events and each step of a CA rotation. Changes during a broken connection are not
+shown. With -o json, each line is an operator API event or has one of the types NODE_ADDED, NODE_UPDATED, NODE_REMOVED,
+LEADER_CHANGED, TOKEN_ADDED, TOKEN_USED, TOKEN_REVOKED, TOKEN_EXPIRED and AUTHORITY_CHANGED. -o json without another of
+this command's flags implies --raw.`
 	c.Example = `  muster cluster events
-  muster cluster events -o json`
+  muster cluster events --subject /shop/web --since 24h
+  muster cluster events --user alice --search drain
+  muster cluster events --follow -o json`
+
+	f := c.Flags()
+	f.Var(&o.since, "since", "skip events older than a duration such as 10m, or than an RFC 3339 time")
+	f.Var(&o.until, "until", "skip events after this time")
+	f.StringVar(&o.subject, "subject", "", "list only the events of this service, job, project, group or node")
+	f.StringVar(&o.user, "user", "", "list only this user's changes")
+	f.StringVar(&o.search, "search", "", "list only the events that contain all these words")
+	f.UintVarP(&o.limit, "limit", "n", 100, "maximum number of past events; 0 means all")
+	f.BoolVarP(&o.follow, "follow", "f", false, "keep printing new events")
+	f.BoolVar(&o.raw, "raw", false, "stream each change of state instead, including those of tasks")
 	return c
 }
 
-func printEvents(c *cobra.Command, nodes *client.Client) (err error) {
-	asJSON := output.WantsJSON(c)
-	var one sync.Mutex
-	out := &output.Printer{W: c.OutOrStdout()}
-	emit := func(text string, e any) error {
-		one.Lock()
-		defer one.Unlock()
-		switch {
-		case !asJSON && text != "":
-			out.Line("%s  %s", time.Now().Format(time.TimeOnly), text)
-		case asJSON:
-			line, err := eventJSON(e)
-			if err != nil {
-				return fmt.Errorf("write event: %w", err)
-			}
-			return output.WriteJSON(out.W, json.RawMessage(line), "")
-		}
-		return out.Err
+func (o *eventOptions) run(c *cobra.Command, nodes *client.Client) error {
+	flags := []string{"since", "until", "subject", "user", "search", "limit", "follow"}
+	hasFlags := slices.ContainsFunc(flags, c.Flags().Changed)
+	switch {
+	case o.raw && hasFlags:
+		return errors.New("--raw cannot be combined with --follow or with flags that select events")
+	case o.follow && !o.until.Time.IsZero():
+		return errors.New("--follow cannot be combined with --until")
+	case o.raw, !hasFlags && output.WantsJSON(c):
+		return printRawEvents(c, nodes)
+	case !hasFlags:
+		o.follow = true
+		o.limit = recentEvents
 	}
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, stop := context.WithCancel(c.Context())
-	defer stop()
-	following := func(what string, err error) {
-		if err != nil {
-			output.Notef(c, "cannot watch %s: %v", what, err)
+
+	var page events.Page
+	query := o.query()
+	err := nodes.GetJSON(c.Context(), events.Path+"?"+query.Encode(), &page)
+	if !hasFlags && (cli.HasStatus(err, http.StatusNotFound) || cli.HasStatus(err, http.StatusForbidden)) {
+		// 0.7.0 has no history, and ACLs can hide it. The raw stream is filtered instead.
+		output.Notef(c, "The history is not available, so this is the stream of --raw: %v", err)
+		return printRawEvents(c, nodes)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to read the events: %w", err)
+	}
+	if o.follow {
+		return followEvents(c, nodes, query, page)
+	}
+	return showEvents(c, page)
+}
+
+func (o *eventOptions) query() url.Values {
+	q := url.Values{"limit": {strconv.FormatUint(uint64(o.limit), 10)}}
+	for name, text := range map[string]string{"subject": o.subject, "user": o.user, "search": o.search} {
+		if text != "" {
+			q.Set(name, text)
 		}
 	}
-	watching.Go(func() {
-		following("nodes", watch(ctx, readJSON[apitypes.NodesView](nodes, "/muster/v1/nodes"), nodeEvents, emit))
-	})
-	watching.Go(func() { following("tokens", watchIfAllowed(ctx, readAdmissions(nodes), tokenEvents, emit)) })
-	watching.Go(func() {
-		following("the CA", watchIfAllowed(ctx, readJSON[apitypes.CAView](nodes, authorityPath), authorityEvents, emit))
-	})
-	opened, wait := false, cli.Wait{Interval: time.Second}
-	if wait.Await(ctx, func() (bool, error) {
-		var stream *client.Events
-		if stream, err = nodes.Events(ctx); err != nil {
-			err = fmt.Errorf("failed to open the event stream: %w", err)
-		} else {
-			opened, err = true, readEvents(stream, func(e *master.Event) error { return emit(describeEvent(e), e) })
+	for name, t := range map[string]time.Time{"since": o.since.Time, "until": o.until.Time} {
+		if !t.IsZero() {
+			q.Set(name, t.UTC().Format(time.RFC3339Nano))
 		}
-		reconnect := opened && cli.IsOutage(err) && ctx.Err() == nil
-		if reconnect {
-			output.Notef(c, "event stream interrupted, reconnecting: %v", err)
+	}
+	return q
+}
+
+func showEvents(c *cobra.Command, page events.Page) error {
+	if omitted := page.Matched - len(page.Events); omitted > 0 {
+		defer output.Notef(c, "Omitted %s. Use --limit to see more.", output.Count(omitted, "older event"))
+	}
+	return output.Show(c, page.Events, func(out *output.Printer) {
+		var rows [][]string
+		for _, e := range page.Events {
+			rows = append(rows, eventCells(e))
 		}
-		return !reconnect, nil
-	}) != nil || ctx.Err() != nil {
-		return nil // the user interrupted the command
+		out.Table([]string{"TIME", "USER", "SUBJECT", "EVENT"}, rows)
+	})
+}
+
+func eventCells(e events.Event) []string {
+	subject := strings.TrimSpace(string(e.Kind) + " " + e.Subject)
+	return []string{e.Time.Local().Format(time.DateTime), cmp.Or(e.User, "-"), subject, e.Message}
+}
+
+// followEvents prints a page, and then the events that are stored after it, until the user interrupts the command.
+func followEvents(c *cobra.Command, nodes *client.Client, query url.Values, page events.Page) error {
+	if err := printEventLines(c, page.Events); err != nil {
+		return err
+	}
+	query.Del("limit")
+	query.Set("after", page.Cursor)
+	wait := cli.Wait{Interval: 200 * time.Millisecond, MaxOutage: cli.Forever}
+	err := wait.Await(c.Context(), func() (bool, error) {
+		ctx, cancel := context.WithTimeoutCause(c.Context(), events.MaxWait+pollMargin, client.ErrSilent)
+		defer cancel()
+		var next events.Page
+		if err := nodes.GetJSON(ctx, events.Path+"?"+query.Encode(), &next); err != nil {
+			return false, fmt.Errorf("failed to follow the events: %w", err)
+		}
+		query.Set("after", next.Cursor)
+		return false, printEventLines(c, next.Events)
+	})
+	if c.Context().Err() != nil {
+		return nil
 	}
 	return err
 }
 
-// watchIfAllowed is watch for a view that only admins may read. A denial is an error only if the caller had access.
-func watchIfAllowed[V any](
-	ctx context.Context, read func(context.Context) (V, error), diff func(before, now V) []clusterEvent,
-	emit func(text string, e any) error,
-) error {
-	hadAccess := false
-	denial := watch(ctx, func(ctx context.Context) (V, error) {
-		view, err := read(ctx)
-		hadAccess = hadAccess || err == nil
-		return view, err
-	}, diff, emit)
-	if !hadAccess {
-		return nil
-	}
-	return denial
-}
-
-func eventJSON(e any) ([]byte, error) {
-	if m, ok := e.(proto.Message); ok {
-		return mesos.MarshalJSON(m)
-	}
-	return json.Marshal(e)
-}
-
-// readEvents calls handle for each event until the stream ends or handle fails.
-func readEvents(stream *client.Events, handle func(*master.Event) error) error {
-	defer stream.Close()
-	for {
-		e, err := stream.Next()
-		if err != nil {
-			return err
-		}
-		if err := handle(e); err != nil {
+func printEventLines(c *cobra.Command, list []events.Event) error {
+	out := &output.Printer{W: c.OutOrStdout()}
+	for _, e := range list {
+		if !output.WantsJSON(c) {
+			cells := eventCells(e)
+			out.Line("%s  %-12s  %-24s  %s", cells[0], cells[1], cells[2], cells[3])
+		} else if err := output.WriteJSON(out.W, e, ""); err != nil {
 			return err
 		}
 	}
-}
-
-// describeEvent formats an event as text. It returns "" for a heartbeat.
-func describeEvent(e *master.Event) string {
-	switch e.GetType() {
-	case master.Event_SUBSCRIBED:
-		s := e.GetSubscribed().GetGetState()
-		return fmt.Sprintf("%s, %s, %s", output.Count(len(s.GetGetAgents().GetAgents()), "agent"),
-			output.Count(len(s.GetGetFrameworks().GetFrameworks()), "framework"),
-			output.Count(len(s.GetGetTasks().GetTasks()), "task"))
-	case master.Event_AGENT_ADDED:
-		a := e.GetAgentAdded().GetAgent().GetAgentInfo()
-		return fmt.Sprintf("agent %s on %s added", a.GetId().GetValue(), a.GetHostname())
-	case master.Event_AGENT_REMOVED:
-		return fmt.Sprintf("agent %s removed", e.GetAgentRemoved().GetAgentId().GetValue())
-	case master.Event_FRAMEWORK_ADDED:
-		return describeFramework(e.GetFrameworkAdded().GetFramework()) + " added"
-	case master.Event_FRAMEWORK_UPDATED:
-		f := e.GetFrameworkUpdated().GetFramework()
-		if !f.GetConnected() {
-			return describeFramework(f) + " disconnected"
-		}
-		return describeFramework(f) + " updated"
-	case master.Event_FRAMEWORK_REMOVED:
-		f := e.GetFrameworkRemoved().GetFrameworkInfo()
-		return fmt.Sprintf("framework %s (%s) removed", f.GetName(), f.GetId().GetValue())
-	case master.Event_TASK_ADDED:
-		t := e.GetTaskAdded().GetTask()
-		return fmt.Sprintf("task %s of %s on %s: %s", t.GetTaskId().GetValue(), t.GetFrameworkId().GetValue(), t.GetAgentId().GetValue(), t.GetState())
-	case master.Event_TASK_UPDATED:
-		u := e.GetTaskUpdated()
-		text := fmt.Sprintf("task %s of %s: %s", u.GetStatus().GetTaskId().GetValue(), u.GetFrameworkId().GetValue(), u.GetState())
-		if m := u.GetStatus().GetMessage(); m != "" {
-			text += " (" + m + ")"
-		}
-		return text
-	}
-	return ""
-}
-
-func describeFramework(f *master.Response_GetFrameworks_Framework) string {
-	return fmt.Sprintf("framework %s (%s)", f.GetFrameworkInfo().GetName(), f.GetFrameworkInfo().GetId().GetValue())
+	return out.Err
 }

@@ -1,23 +1,24 @@
 package cluster
 
 import (
-	"context"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"muster/node/client"
 )
 
-func TestEventsExitWhenTheTokenIsRevoked(t *testing.T) {
-	var revoked atomic.Bool
+func TestEventsAreFollowedWithOneRequestEach(t *testing.T) {
+	queries := make(chan string, 10)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", r.Header.Get("Accept"))
-		if r.Method != http.MethodPost || revoked.Swap(true) {
+		queries <- r.URL.RawQuery
+		if n := len(queries); n < 3 {
+			fmt.Fprintf(w, `{"events":[{"kind":"node","subject":"one","message":"event %d"}],"cursor":"%d"}`, n, n)
+		} else {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}))
@@ -26,29 +27,24 @@ func TestEventsExitWhenTheTokenIsRevoked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
+	var out strings.Builder
 	c := eventsCommand()
-	c.SetContext(ctx)
-	if err := printEvents(c, nodes); err == nil || !strings.Contains(err.Error(), "401") {
+	c.SetContext(t.Context())
+	c.SetOut(&out)
+	c.SetErr(io.Discard)
+	if err := new(eventOptions).run(c, nodes); err == nil || !strings.Contains(err.Error(), "401") {
 		t.Errorf("got %v, want status 401", err)
 	}
-}
 
-func TestAdminEventsReportOnlyALossOfAccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, isAdmin := range []bool{false, true} {
-			allowed := isAdmin
-			read := func(context.Context) (int, error) {
-				if !allowed {
-					return 0, &client.StatusError{Code: http.StatusForbidden}
-				}
-				allowed = false
-				return 0, nil
-			}
-			if err := watchIfAllowed(t.Context(), read, nil, nil); (err != nil) != isAdmin {
-				t.Errorf("admin at the start: %t, got the error %v", isAdmin, err)
-			}
-		}
-	})
+	close(queries)
+	var got []string
+	for q := range queries {
+		got = append(got, q)
+	}
+	if want := []string{"limit=20", "after=1", "after=2"}; !slices.Equal(got, want) {
+		t.Errorf("got the queries %q, want %q", got, want)
+	}
+	if strings.Count(out.String(), "node one") != 2 || !strings.HasSuffix(out.String(), "event 2\n") {
+		t.Errorf("got %q", out.String())
+	}
 }

@@ -136,7 +136,8 @@ func logsFollow(t *testing.T, d *e2e.Node) {
 }
 
 func eventsReportTasks(t *testing.T, d *e2e.Node) {
-	text, lines := e2e.StartCLI(t, "cluster", "events", "--api", d.API()), e2e.StartCLI(t, "cluster", "events", "-o", "json", "--api", d.API())
+	text := e2e.StartCLI(t, "cluster", "events", "--raw", "--api", d.API())
+	lines := e2e.StartCLI(t, "cluster", "events", "-o", "json", "--api", d.API())
 	e2e.Await(t, "both event streams to subscribe", func() bool {
 		return strings.Contains(text.Stdout.String(), "1 agent,") && strings.Contains(lines.Stdout.String(), "SUBSCRIBED")
 	})

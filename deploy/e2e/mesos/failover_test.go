@@ -263,7 +263,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 			victim = d
 		}
 	}
-	reported := e2e.StartCLI(t, "cluster", "events", "--api", leader.API())
+	reported := e2e.StartCLI(t, "cluster", "events", "--raw", "--api", leader.API())
 	e2e.Await(t, "the event stream to subscribe", func() bool { return strings.Contains(reported.Stdout.String(), "4 agents") })
 	victim.Kill()
 	e2e.Await(t, "a voter to replace the dead one", func() bool {

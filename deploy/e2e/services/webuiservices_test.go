@@ -216,6 +216,7 @@ func (o *visitor) signsInWithTokens() {
 	o.lacks(`.title .actions, #menu a[href="#/users"], #menu details, .problem`)
 	o.click("Logs")
 	o.must(o.WaitForText("Output", markup))
+	o.seesOnlyEventsOfGroup(admin)
 	o.click("Sign out")
 	o.signIn("", admin.UserToken)
 	o.must(o.WaitForText("Scale", "Restart"))
@@ -223,4 +224,5 @@ func (o *visitor) signsInWithTokens() {
 	o.must(o.WaitForText("Tokens", "val", "viewer"))
 	o.click("Audit log")
 	o.must(o.WaitForText("POST /muster/v1/users"))
+	o.searchesEvents(admin)
 }
