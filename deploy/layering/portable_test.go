@@ -12,6 +12,7 @@ import (
 // or that have a file for each system.
 var portableSyscallUsers = []string{
 	"muster/cmd/muster", "muster/cmd/muster/cli", "muster/cmd/muster/contexts", "muster/isolate/reconcile",
+	"muster/isolate/filecopy", "muster/node/client",
 }
 
 // TestCLIIsPortable checks that the CLI for macOS and Windows depends on no package of this module that makes system
@@ -39,8 +40,9 @@ func TestCLIIsPortable(t *testing.T) {
 				return
 			}
 			seen[pkg] = true
-			if slices.Contains(imports[pkg], "golang.org/x/sys/unix") ||
-				slices.Contains(imports[pkg], "syscall") && !slices.Contains(portableSyscallUsers, pkg) {
+			usesUnix := slices.Contains(imports[pkg], "golang.org/x/sys/unix")
+			usesAny := usesUnix || slices.Contains(imports[pkg], "syscall")
+			if (usesUnix && system == "windows") || (usesAny && !slices.Contains(portableSyscallUsers, pkg)) {
 				t.Errorf("%s: the CLI depends on system calls: %s", system, strings.Join(chain, " -> "))
 				return
 			}

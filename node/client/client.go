@@ -45,8 +45,8 @@ type Config struct {
 	Secret    string        // the principal's password
 	Token     string        // an API token or an executor's token, used instead of a principal
 	Silence   time.Duration // idle timeout of event streams [two heartbeats for a framework's, otherwise 75s]
-	// Patience is how long a call may be pending before the client probes the node's health. It is also the probe's
-	// timeout [never probe].
+	// Patience makes the client probe a node on which a request waits. A call fails if the daemon is unresponsive for
+	// twice this time. Any request or stream fails if the machine is unreachable for 1.4 times this time [never probe].
 	Patience  time.Duration
 	MaxRecord int // maximum size of one event in bytes [recordio.DefaultMax]
 	Transport http.RoundTripper
@@ -112,7 +112,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	unprobed := cfg.Transport
 	if cfg.Patience > 0 {
-		cfg.Transport = probingTransport{next: cfg.Transport, patience: cfg.Patience, dialer: dial}
+		cfg.Transport = newProbingTransport(cfg.Transport, cfg.Patience, dial)
 	}
 	return &Client{
 		cfg: cfg, base: base, dialer: dial, unprobed: unprobed,

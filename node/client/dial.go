@@ -21,17 +21,23 @@ const (
 // dialer connects to a host whose DNS name may have several addresses. Some of them may be switched off, or belong to
 // another server by now, so an address counts only when its certificate has been verified.
 type dialer struct {
-	tls    *tls.Config // nil for the system's CAs
-	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	tls          *tls.Config // nil for the system's CAs
+	lookup       func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	dialContext  func(ctx context.Context, network, address string) (net.Conn, error)
+	sendProgress func(net.Conn) int64
 
 	votersOnly sync.Map // the set of host:port addresses of requireVoter
+	activity   sync.Map // by IP address and port, its *peerActivity
 
 	mu   sync.Mutex
 	last map[string]netip.Addr // by DNS name, the address of the latest connection
 }
 
 func newDialer(trust *tls.Config) *dialer {
-	return &dialer{tls: trust, lookup: net.DefaultResolver.LookupNetIP, last: map[string]netip.Addr{}}
+	return &dialer{
+		tls: trust, lookup: net.DefaultResolver.LookupNetIP, dialContext: new(net.Dialer).DialContext,
+		sendProgress: sendProgress, last: map[string]netip.Addr{},
+	}
 }
 
 // lastIP returns the address of the latest connection to a DNS name. It is invalid if there has been none.
@@ -46,7 +52,7 @@ func (d *dialer) lastIP(name string) netip.Addr {
 
 func (d *dialer) dialPlain(ctx context.Context, _, hostPort string) (net.Conn, error) {
 	return d.dial(ctx, hostPort, func(ctx context.Context, _, address string) (net.Conn, error) {
-		return dialTCP(ctx, address)
+		return d.connectTCP(ctx, address, dialTimeout)
 	})
 }
 
@@ -65,13 +71,9 @@ func (d *dialer) dialTLS(ctx context.Context, _, hostPort string) (net.Conn, err
 	})
 }
 
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
-}
-
 // handshake connects to an address, and verifies that its certificate is valid for host.
 func (d *dialer) handshake(ctx context.Context, host, address string) (*tls.Conn, error) {
-	plain, err := dialTCP(ctx, address)
+	plain, err := d.connectTCP(ctx, address, dialTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func TestStreamingInputSurvivesStall(t *testing.T) {
 			t.Fatal(err)
 		}
 		stalled := slow{"/call": time.Hour, "/health": time.Hour}
-		response, err := probingTransport{next: stalled, patience: time.Second}.RoundTrip(r)
+		response, err := newProbingTransport(stalled, time.Second, nil).RoundTrip(r)
 		if err != nil {
 			t.Fatal(err)
 		}
