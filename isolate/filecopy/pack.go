@@ -2,12 +2,14 @@ package filecopy
 
 import (
 	"archive/tar"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"syscall"
 )
 
 // Contents is the name of a source that stands for the entries of a directory, such as "dir/.".
@@ -35,16 +37,25 @@ func Pack(w io.Writer, source string, follow bool) error {
 	if isSpecial(info) {
 		return fmt.Errorf("%s is not a regular file, directory or symbolic link", source)
 	}
-	archive := tar.NewWriter(w)
-	if err := packEntry(archive, source, Name(source), info); err != nil {
+	p := packer{archive: tar.NewWriter(w), buffer: make([]byte, BufferSize)}
+	if err := p.packEntry(source, Name(source), info); err != nil {
 		return err
 	}
-	return archive.Close()
+	return p.archive.Close()
+}
+
+// noPolling is an open flag without effect on a regular file. It saves the four system calls with which package os
+// would set and clear it.
+const noPolling = syscall.O_NONBLOCK
+
+type packer struct {
+	archive *tar.Writer
+	buffer  []byte // for the contents of all files
 }
 
 func isSpecial(info fs.FileInfo) bool { return info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
 
-func packEntry(archive *tar.Writer, file, name string, info fs.FileInfo) (err error) {
+func (p packer) packEntry(file, name string, info fs.FileInfo) (err error) {
 	var link string
 	if info.Mode()&fs.ModeSymlink != 0 {
 		if link, err = os.Readlink(file); err != nil {
@@ -56,16 +67,20 @@ func packEntry(archive *tar.Writer, file, name string, info fs.FileInfo) (err er
 		return err
 	}
 	header.Name = name
-	if err := archive.WriteHeader(header); err != nil || link != "" {
+	if err := p.archive.WriteHeader(header); err != nil || link != "" {
 		return err
 	}
-	f, err := os.Open(file)
+	f, err := os.OpenFile(file, os.O_RDONLY|noPolling, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	if !info.IsDir() {
-		if _, err := io.CopyN(archive, f, header.Size); err != nil {
+		n, err := io.CopyBuffer(p.archive, io.LimitReader(f, header.Size), p.buffer)
+		if err == nil && n < header.Size {
+			err = errors.New("the file has shrunk")
+		}
+		if err != nil {
 			return fmt.Errorf("copy %s: %w", file, err)
 		}
 		return nil
@@ -73,7 +88,7 @@ func packEntry(archive *tar.Writer, file, name string, info fs.FileInfo) (err er
 	entries, err := f.Readdir(0)
 	for _, e := range entries {
 		if err == nil && !isSpecial(e) {
-			err = packEntry(archive, file+"/"+e.Name(), path.Join(name, e.Name()), e)
+			err = p.packEntry(file+"/"+e.Name(), path.Join(name, e.Name()), e)
 		}
 	}
 	return err

@@ -2,6 +2,7 @@ package filecopy
 
 import (
 	"archive/tar"
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ import (
 // into it; otherwise the copy gets that path. No entry can write anywhere else. If owners is set, files keep their
 // owners and their setuid and setgid bits.
 func Unpack(r io.Reader, destination, name string, owners bool) error {
-	x := &extractor{archive: tar.NewReader(r), name: name, owners: owners}
+	x := &extractor{archive: tar.NewReader(r), name: name, owners: owners, buffer: make([]byte, BufferSize)}
 	first, err := x.archive.Next()
 	if err != nil {
 		return fmt.Errorf("read the archive: %w", err)
@@ -40,7 +41,8 @@ func Unpack(r io.Reader, destination, name string, owners bool) error {
 		return err
 	}
 	defer x.root.Close()
-	return x.replaceFile(first, filepath.Base(target))
+	x.dir, x.dirName = x.root, "."
+	return x.replaceFile(first, filepath.Base(target), x.archive)
 }
 
 // resolveTarget returns the path of the copy.
@@ -70,6 +72,32 @@ type extractor struct {
 	name    string
 	owners  bool
 	root    *os.Root
+	buffer  []byte // for the contents of all files
+
+	// The directory of the latest file stays open, because root opens each element of a path for each operation.
+	dir     *os.Root
+	dirName string // below root
+}
+
+// enterDirectory creates a directory below the root if necessary, and makes it x.dir.
+func (x *extractor) enterDirectory(name string) (err error) {
+	if x.dir != nil && name == x.dirName {
+		return nil
+	}
+	x.leaveDirectory()
+	if err := x.root.MkdirAll(name, 0o755); err != nil {
+		return err
+	}
+	x.dir, err = x.root.OpenRoot(name)
+	x.dirName = name
+	return err
+}
+
+func (x *extractor) leaveDirectory() {
+	if x.dir != nil {
+		_ = x.dir.Close() // it was open only for reading
+		x.dir = nil
+	}
 }
 
 func (x *extractor) extractTree(h *tar.Header, target string) (err error) {
@@ -82,6 +110,7 @@ func (x *extractor) extractTree(h *tar.Header, target string) (err error) {
 		return err
 	}
 	defer x.root.Close()
+	defer x.leaveDirectory()
 	var dirs []*tar.Header // their attributes are set last, because they may be read-only
 	for ; err == nil; h, err = x.archive.Next() {
 		if h.Typeflag == tar.TypeXGlobalHeader {
@@ -95,8 +124,8 @@ func (x *extractor) extractTree(h *tar.Header, target string) (err error) {
 		}
 		if h.Typeflag == tar.TypeDir {
 			dirs, err = append(dirs, h), x.root.MkdirAll(h.Name, 0o755)
-		} else if err = x.root.MkdirAll(path.Dir(h.Name), 0o755); err == nil {
-			err = x.replaceFile(h, h.Name)
+		} else if err = x.enterDirectory(path.Dir(h.Name)); err == nil {
+			err = x.extractFile(h, path.Base(h.Name))
 		}
 		if err != nil {
 			return err
@@ -106,7 +135,7 @@ func (x *extractor) extractTree(h *tar.Header, target string) (err error) {
 		return fmt.Errorf("read the archive: %w", err)
 	}
 	for _, dir := range slices.Backward(dirs) {
-		if err := x.setAttributes(dir, dir.Name); err != nil {
+		if err := x.finishDirectory(dir); err != nil {
 			return err
 		}
 	}
@@ -126,56 +155,107 @@ func (x *extractor) relative(entry string) (string, error) {
 	return below, nil
 }
 
-// replaceFile creates an entry under a temporary name, so that an interrupted copy leaves an existing file intact.
-func (x *extractor) replaceFile(h *tar.Header, name string) error {
-	temporary := path.Join(path.Dir(name), ".muster-cp-"+rand.Text())
-	err := x.createFile(h, temporary)
-	if err == nil {
-		err = x.root.Rename(temporary, name)
+// extractFile extracts an entry of a tree into x.dir. A rename costs about as much as creating a small file, so a new
+// one gets its name directly. Its content is received first, so that an interruption does not leave it truncated.
+func (x *extractor) extractFile(h *tar.Header, name string) error {
+	if h.Typeflag != tar.TypeReg || h.Size > int64(len(x.buffer)) {
+		return x.replaceFile(h, name, x.archive)
 	}
-	if err != nil {
-		_ = x.root.Remove(temporary) // it may not exist
-		return fmt.Errorf("write %s: %w", filepath.Join(x.root.Name(), name), err)
+	content := x.buffer[:h.Size]
+	if _, err := io.ReadFull(x.archive, content); err != nil {
+		return fmt.Errorf("read the archive: %w", err)
+	}
+
+	f, err := x.openNew(name)
+	if err != nil { // the name probably exists; replaceFile reports any other error
+		return x.replaceFile(h, name, bytes.NewReader(content))
+	}
+	if err := x.fillFile(h, f, name, bytes.NewReader(content)); err != nil {
+		return x.discardFile(name, name, err)
 	}
 	return nil
 }
 
-func (x *extractor) createFile(h *tar.Header, name string) error {
+// replaceFile creates an entry in x.dir under a temporary name, so that an interrupted copy leaves an existing file
+// intact.
+func (x *extractor) replaceFile(h *tar.Header, name string, content io.Reader) error {
+	temporary := ".muster-cp-" + rand.Text()
+	err := x.createFile(h, temporary, content)
+	if err == nil {
+		err = x.dir.Rename(temporary, name)
+	}
+	if err != nil {
+		return x.discardFile(temporary, name, err)
+	}
+	return nil
+}
+
+// discardFile removes the partial file for an entry that has failed, and returns the error to report.
+func (x *extractor) discardFile(partial, name string, err error) error {
+	_ = x.dir.Remove(partial) // it may not exist
+	return fmt.Errorf("write %s: %w", filepath.Join(x.root.Name(), x.dirName, name), err)
+}
+
+func (x *extractor) createFile(h *tar.Header, name string, content io.Reader) error {
 	switch h.Typeflag {
 	case tar.TypeLink:
 		other, err := x.relative(h.Linkname)
 		if err != nil {
 			return err
 		}
-		return x.root.Link(other, name)
+		return x.root.Link(other, path.Join(x.dirName, name))
 	case tar.TypeSymlink:
-		if err := x.root.Symlink(h.Linkname, name); err != nil {
+		if err := x.dir.Symlink(h.Linkname, name); err != nil {
 			return err
 		}
+		return x.setOwner(h, x.dir, name)
 	case tar.TypeReg, tar.TypeGNUSparse:
-		f, err := x.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		f, err := x.openNew(name)
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(f, x.archive)
-		if err = errors.Join(err, f.Close()); err != nil {
-			return err
-		}
-	default:
-		return errors.New("devices and pipes cannot be copied")
+		return x.fillFile(h, f, name, content)
 	}
-	return x.setAttributes(h, name)
+	return errors.New("devices and pipes cannot be copied")
 }
 
-func (x *extractor) setAttributes(h *tar.Header, name string) error {
+func (x *extractor) openNew(name string) (*os.File, error) {
+	return x.dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|noPolling, 0o600)
+}
+
+// fillFile writes the content and the attributes of a new file in x.dir, and closes it.
+func (x *extractor) fillFile(h *tar.Header, f *os.File, name string, content io.Reader) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{f}, content, x.buffer) // File.ReadFrom would allocate its own buffer
+	if err == nil {
+		err = x.setOwner(h, x.dir, name) // first, because it clears the setuid bit
+	}
+	if err == nil {
+		err = f.Chmod(x.modeOf(h))
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return x.dir.Chtimes(name, h.ModTime, h.ModTime)
+}
+
+func (x *extractor) finishDirectory(h *tar.Header) error {
+	if err := x.setOwner(h, x.root, h.Name); err != nil {
+		return err
+	}
+	return errors.Join(x.root.Chtimes(h.Name, h.ModTime, h.ModTime), x.root.Chmod(h.Name, x.modeOf(h)))
+}
+
+func (x *extractor) setOwner(h *tar.Header, dir *os.Root, name string) error {
+	if !x.owners {
+		return nil
+	}
+	return dir.Lchown(name, h.Uid, h.Gid)
+}
+
+func (x *extractor) modeOf(h *tar.Header) fs.FileMode {
 	mode := h.FileInfo().Mode()
 	if !x.owners {
 		mode &^= fs.ModeSetuid | fs.ModeSetgid
-	} else if err := x.root.Lchown(name, h.Uid, h.Gid); err != nil {
-		return err
 	}
-	if h.Typeflag == tar.TypeSymlink {
-		return nil
-	}
-	return errors.Join(x.root.Chtimes(name, h.ModTime, h.ModTime), x.root.Chmod(name, mode))
+	return mode
 }

@@ -23,10 +23,10 @@ const firstSessionTimeout = 2 * time.Minute
 func runHelper(verb string, args []string) error {
 	switch {
 	case verb == session.Pack && len(args) == 2:
-		out := bufio.NewWriter(os.Stdout)
+		out := bufio.NewWriterSize(os.Stdout, filecopy.BufferSize)
 		return errors.Join(filecopy.Pack(out, args[0], args[1] == "true"), out.Flush())
 	case verb == session.Unpack && len(args) == 3:
-		return filecopy.Unpack(bufio.NewReader(os.Stdin), args[0], args[1], args[2] == "true")
+		return filecopy.Unpack(bufio.NewReaderSize(os.Stdin, filecopy.BufferSize), args[0], args[1], args[2] == "true")
 	case verb == session.Hold:
 		holdContainer()
 	case verb == session.Lease:
