@@ -15,6 +15,8 @@ type ImageEvent struct {
 	Total int64  `json:"total"` // bytes; 0 if unknown
 	ID    string `json:"id,omitempty"`
 	Error string `json:"error,omitempty"`
+
+	Unavailable bool `json:"unavailable,omitempty"` // before the response had begun, Error would have had the status 503
 }
 
 // ImagesView is the response of GET /muster/v1/images: the images that are cached on a node.

@@ -45,6 +45,7 @@ func streamEvents(
 			last := apitypes.ImageEvent{ID: id, Done: total.Load(), Total: total.Load()}
 			if err != nil {
 				last = apitypes.ImageEvent{Error: err.Error()}
+				last.Unavailable = feature.Status(err) == http.StatusServiceUnavailable
 			}
 			_ = out.Encode(last)
 			return err

@@ -6,11 +6,24 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"muster/node/feature"
 )
+
+func TestStreamMarksAFailureThatAnotherNodeMayNotHave(t *testing.T) {
+	for failure, want := range map[error]bool{feature.ErrNoLeader: true, feature.ErrForwardingDenied: false} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)
+		err := streamEvents(w, r, time.Hour, func(context.Context, func(int64, int64)) (string, error) {
+			return "", failure
+		})
+		if strings.Contains(w.Body.String(), `"unavailable":true`) != want {
+			t.Errorf("%v: streamed %s", err, w.Body)
+		}
+	}
+}
 
 func TestStreamReportsItsFailureToTheClientAndTheCaller(t *testing.T) {
 	for _, want := range []error{nil, feature.ErrForwardingDenied} {

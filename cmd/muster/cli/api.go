@@ -38,8 +38,8 @@ func AddCredentialFlags(c *cobra.Command) {
 	c.Flags().Bool("insecure-http", false, "allow sending the token in $MUSTER_TOKEN over plain HTTP to another machine")
 }
 
-// livenessCheckAfter is how long a call may be pending before the client checks that the node is still responsive.
-const livenessCheckAfter = 5 * time.Second
+// patience is the client.Config.Patience of all commands. It lets them notice a dead node within 8 seconds.
+const patience = 5 * time.Second
 
 // ConnectTo returns a client for only the node at address. It does not use a context.
 func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
@@ -81,8 +81,8 @@ func DescribeError(err error, nodes *client.Client) error {
 	if errors.Is(err, client.ErrPlainHTTP) {
 		return err
 	}
-	if errors.Is(err, client.ErrFrozen) {
-		return fmt.Errorf("the node at %s accepts connections but has not responded for %v; the request may still take effect. Run `muster doctor` on that machine, or choose another node with --api", nodes.Address(), 2*livenessCheckAfter)
+	if unresponsive, ok := errors.AsType[*client.UnresponsiveError](err); ok {
+		return describeUnresponsive(unresponsive)
 	}
 	if errors.Is(err, client.ErrDisconnected) {
 		check := "its daemon is running"

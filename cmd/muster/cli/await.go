@@ -54,13 +54,22 @@ func (w *Wait) Await(ctx context.Context, check func() (done bool, err error)) e
 			return done || err != nil, err
 		case failingSince.IsZero():
 			if failingSince = time.Now(); conn != nil {
-				output.Notef(conn.cmd, "muster: %v; retrying", DescribeError(err, conn.first))
+				output.Notef(conn.cmd, "muster: %v; retrying", describeOutage(err, conn.first))
 			}
 		case time.Since(failingSince) > limit:
 			return true, fmt.Errorf("%w; stopped waiting after %v", err, limit)
 		}
+		Failover(ctx, err) // without another node, the next check tries the same one
 		return false, nil
 	})
+}
+
+// describeOutage is DescribeError for a command that continues, and that the user therefore need not run again.
+func describeOutage(err error, nodes *client.Client) error {
+	if unresponsive, ok := errors.AsType[*client.UnresponsiveError](err); ok {
+		return unresponsive
+	}
+	return DescribeError(err, nodes)
 }
 
 // Retry repeats an attempt for as long as it asks for that, but at most for limit. It returns the last attempt's error.

@@ -119,6 +119,9 @@ func (c *connection) RoundTrip(r *http.Request) (response *http.Response, err er
 		c.waiting.Store(true)
 	}
 	defer c.follow(ctx)()
+	if receiver, ok := ctx.Value(receiverKey{}).(*client.Client); ok && concernsReceiver(r.URL) {
+		return c.send(receiver, r)
+	}
 	if concernsReceiver(r.URL) && !c.anyNode.Load() {
 		c.noteReceiver.Do(c.noteUnnamedReceiver)
 		return c.send(c.first, r)
@@ -131,7 +134,9 @@ func (c *connection) RoundTrip(r *http.Request) (response *http.Response, err er
 		}
 		rejection := unavailableMessage(response)
 		repeat := isRepeatable(r, err, rejection)
-		if err != nil {
+		if IsNodeLost(err) { // the request has waited long enough for this node
+			repeat = repeat && Failover(ctx, err)
+		} else if err != nil {
 			_, _ = c.cluster.Replace(ctx, node) // without another node, the request is repeated at the same one
 		} else if lacksLeader(rejection) && c.switchToLeader(ctx, node) {
 			repeat = repeat || isRead(r)

@@ -53,7 +53,7 @@ func selectCluster(c *cobra.Command) (address string, saved contexts.Context, er
 
 // clientConfig returns the settings for calling a node. Flags and the environment override the context.
 func clientConfig(c *cobra.Command, address string, saved contexts.Context) client.Config {
-	cfg := client.Config{Address: address, CA: os.Getenv("MUSTER_CA"), Patience: livenessCheckAfter}
+	cfg := client.Config{Address: address, CA: os.Getenv("MUSTER_CA"), Patience: patience}
 	if f := c.Flags().Lookup("ca"); f != nil && f.Changed {
 		cfg.CA = f.Value.String()
 	} else if cfg.CA == "" && saved.CA != "" {

@@ -58,6 +58,11 @@ func progressLine(label string, done, total int64) string {
 		humanize.IBytes(uint64(done)), humanize.IBytes(uint64(total)), label)
 }
 
+// unavailableError is the message of an event with apitypes.ImageEvent.Unavailable.
+type unavailableError string
+
+func (e unavailableError) Error() string { return string(e) }
+
 // followEvents starts an operation on a node, shows its progress, and returns the ID of the image.
 func followEvents(ctx context.Context, nodes *client.Client, path string, bar *progressBar) (string, error) {
 	defer bar.clear()
@@ -73,6 +78,8 @@ func followEvents(ctx context.Context, nodes *client.Client, path string, bar *p
 			return "", context.Cause(ctx)
 		case err != nil:
 			return "", fmt.Errorf("lost the connection to the node; run the command again to resume: %w", err)
+		case e.Unavailable:
+			return "", unavailableError(e.Error)
 		case e.Error != "":
 			return "", errors.New(e.Error)
 		case e.ID != "":

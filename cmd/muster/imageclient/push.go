@@ -113,19 +113,30 @@ func Push(
 	if err != nil {
 		return r, fmt.Errorf("read the image: %w", err)
 	}
-	bar.label = "uploading " + ShortName(name)
-	if r.Uploaded, err = uploadMissing(ctx, nodes, img, refs, bar); err != nil {
-		return r, err
-	}
-	bar.label = "verifying " + ShortName(name)
 	query := blobQuery(refs[0])
 	query.Set("name", name)
 	if isShort {
 		query.Set("shortName", "true")
 	}
-	if _, err := followEvents(ctx, nodes, ImagesPath+"/push?"+query.Encode(), bar); err != nil {
+	err = cli.Transfer(ctx, func(ctx context.Context) error { // one node receives the blobs and publishes them
+		defer bar.clear()
+		bar.label = "uploading " + ShortName(name)
+		uploaded, err := uploadMissing(ctx, nodes, img, refs, bar)
+		if err != nil {
+			return err
+		}
+		r.Uploaded = max(r.Uploaded, uploaded) // a repeated attempt may have nothing left to send
+		bar.label = "verifying " + ShortName(name)
+		_, err = followEvents(ctx, nodes, ImagesPath+"/push?"+query.Encode(), bar)
+		if text, ok := errors.AsType[unavailableError](err); ok { // as if an upload had been rejected
+			return &client.StatusError{Code: http.StatusServiceUnavailable, Text: string(text)}
+		}
+		return err
+	})
+	if err != nil {
 		return r, err
 	}
+
 	began := time.Now()
 	err = cli.Await(ctx, func() (bool, error) {
 		var all []apitypes.PushedImage

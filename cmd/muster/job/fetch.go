@@ -37,6 +37,7 @@ func fetchCommand() *cobra.Command {
 		if !jobs.IsResultPattern(f.pattern) {
 			return fmt.Errorf("FILE: %q is not a relative path or pattern within the sandbox", args[1])
 		}
+		cli.LearnAddresses(c.Context())
 		path, err := runPath(c, nodes, args[0], id, false)
 		if err != nil {
 			return err
@@ -78,11 +79,21 @@ func (f *fetcher) fetchNew(nodes *client.Client, r run) error {
 		}
 	}
 	all, shownAt := newSandboxes(f.cmd, nodes), time.Now()
-	var downloads errgroup.Group
+	downloads, ctx := errgroup.WithContext(f.cmd.Context())
 	downloads.SetLimit(concurrentDownloads)
 	for item, t := range wanted {
 		downloads.Go(func() error {
-			err := f.fetchItem(all, t)
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			err := f.fetchItem(ctx, all, t)
+			if cli.Failover(ctx, err) {
+				err = f.fetchItem(ctx, all, t)
+			}
+			if cli.IsNodeLost(err) { // all other items would fail too
+				return err
+			}
+
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if err != nil {
@@ -101,13 +112,13 @@ func (f *fetcher) fetchNew(nodes *client.Client, r run) error {
 	return downloads.Wait()
 }
 
-func (f *fetcher) fetchItem(all *sandboxes, t task) error {
+func (f *fetcher) fetchItem(ctx context.Context, all *sandboxes, t task) error {
 	agent, sandbox, err := all.locate(t)
 	if err != nil {
 		return err
 	}
 	d := download{agent, sandbox, filepath.Join(f.dir, strconv.Itoa(t.Item))}
-	return d.copyResults(f.cmd.Context(), t, f.pattern)
+	return d.copyResults(ctx, t, f.pattern)
 }
 
 // download copies files from one sandbox to a local directory.

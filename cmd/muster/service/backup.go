@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -149,7 +150,7 @@ func saveBackup(
 	case "-":
 		return backUp(c.OutOrStdout())
 	default:
-		err = writeAtomically(file, backUp, &result)
+		err = cli.Transfer(c.Context(), func(context.Context) error { return writeAtomically(file, backUp, &result) })
 		result.Location = file
 	}
 	if err != nil {

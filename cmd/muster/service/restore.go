@@ -178,5 +178,8 @@ func (a *archiveFile) upload(nodes *client.Client, m marathon.Move) error {
 	if cli.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
 		return err
 	}
+	if cli.IsNodeLost(err) && !cli.Failover(a.c.Context(), err) {
+		return cli.DescribeError(err, nodes) // unlike err, this ends the wait for the restore
+	}
 	return nil // after any other error, the state of the restore shows whether to try again
 }

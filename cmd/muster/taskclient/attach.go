@@ -63,14 +63,14 @@ func (a Attachment) Run(c *cobra.Command, to Container) error {
 }
 
 // newInput returns the forwarder that sends local input to the task. The forwarder calls cancel when the user types the
-// detach keys, or if another client is already attached to the task's input.
+// detach keys, if another client is already attached to the task's input, or if the connected node is lost.
 func (a Attachment) newInput(c *cobra.Command, cancel context.CancelCauseFunc, agent *client.Client, id *mesos.ContainerID) inputForwarder {
 	f := inputForwarder{agent: agent, id: id, from: c.InOrStdin(), terminal: a.Terminal, size: a.Terminal}
 	if a.Terminal && len(a.Keys) > 0 {
 		f.from = &detacher{from: os.Stdin, keys: a.Keys, detach: func() { cancel(errDetached) }}
 	}
 	f.onClose = func(err error) {
-		if cli.HasStatus(err, http.StatusConflict) {
+		if cli.HasStatus(err, http.StatusConflict) || cli.IsNodeLost(err) {
 			cancel(err)
 		}
 	}

@@ -29,6 +29,9 @@ func explainStartError(err error, agent *client.Client) error {
 // explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it reports that
 // instead of err. The cause can also be the node that relays the stream.
 func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
+	if cli.IsNodeLost(err) {
+		return cli.DescribeError(err, agent)
+	}
 	switch why := resolve.CheckResponsive(ctx, agent); {
 	case cli.HasStatus(why, http.StatusUnauthorized): // the token has expired or was revoked
 		return cli.DescribeError(why, agent)

@@ -123,7 +123,8 @@ func (c Container) RunOneOff(ctx context.Context, s Session) error {
 
 // Run runs a session, and returns its exit status as an error. See ExitStatus.
 func (c Container) Run(interrupt context.Context, s Session) (err error) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(interrupt))
+	ctx, abort := context.WithCancelCause(context.WithoutCancel(interrupt))
+	cancel := func() { abort(nil) }
 	defer cancel()
 	id, name := c.newSessionID(), s.Args[0]
 	if s.BuiltIn != "" {
@@ -149,7 +150,13 @@ func (c Container) Run(interrupt context.Context, s Session) (err error) {
 		return explainStartError(err, c.agent)
 	}
 	defer out.Close()
-	if err := (inputForwarder{agent: c.agent, id: id, terminal: s.Terminal, from: s.Stdin}).start(ctx); err != nil {
+	input := inputForwarder{agent: c.agent, id: id, terminal: s.Terminal, from: s.Stdin}
+	input.onClose = func(err error) {
+		if cli.IsNodeLost(err) { // even if the node returns, the command would wait forever for the rest of its input
+			abort(err)
+		}
+	}
+	if err := input.start(ctx); err != nil {
 		return err
 	}
 	err = out.Copy(s.Stdout, s.Stderr)

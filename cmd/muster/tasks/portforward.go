@@ -72,6 +72,7 @@ func (t *forwardTarget) acceptsReplacement(next *mesos.Task) bool {
 }
 
 func (f *portForwarder) run(mappings []string) error {
+	cli.LearnAddresses(f.Cmd.Context())
 	t, err := f.selectTarget()
 	if err != nil {
 		return err
@@ -116,7 +117,11 @@ func (f *portForwarder) acceptLoop(l net.Listener, port string) error {
 		}
 		go func() {
 			defer conn.Close()
-			if err := f.forward(conn.(*net.TCPConn), port); err != nil && f.Cmd.Context().Err() == nil {
+			ctx := f.Cmd.Context()
+			err := f.forward(conn.(*net.TCPConn), port)
+			if cli.Failover(ctx, err) {
+				output.Notef(f.Cmd, "muster: port %s: lost a connection; new ones use another node", port)
+			} else if err != nil && ctx.Err() == nil {
 				output.Notef(f.Cmd, "muster: port %s: %v", port, cli.DescribeError(err, f.Nodes))
 			}
 		}()
@@ -125,7 +130,11 @@ func (f *portForwarder) acceptLoop(l net.Listener, port string) error {
 
 func (f *portForwarder) forward(conn *net.TCPConn, port string) error {
 	ctx, t := f.Cmd.Context(), f.target.Load()
+	relay := cli.CurrentAddress(f.Cmd, f.Nodes)
 	s, err := t.agent.OpenDuplex(ctx, t.path(port))
+	if cli.Failover(ctx, err) || (err != nil && cli.CurrentAddress(f.Cmd, f.Nodes) != relay) {
+		s, err = t.agent.OpenDuplex(ctx, t.path(port)) // nothing has been read from conn yet
+	}
 	if cli.HasStatus(err, http.StatusGone, http.StatusServiceUnavailable) {
 		if t, err = f.selectTarget(); err == nil {
 			output.Notef(f.Cmd, "muster: now forwarding to %s", t.task.GetTaskId().GetValue())

@@ -1,6 +1,7 @@
 package volumeclient
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,8 +55,24 @@ func PostForFrames(
 	defer response.Close()
 	printer := progressPrinter{c: c}
 	progress := func(p wire.Progress) { printer.print(p.Step, DescribeProgress(p)) }
-	return wire.NewReader(response).Await(progress, data)
+	result, err := wire.NewReader(response).Await(progress, data)
+	if errors.Is(err, wire.ErrClosed) {
+		err = interruptedError{}
+	}
+	return result, err
 }
+
+// interruptedError means that a response has ended early. The leader reports any failure of a volume's node in a frame,
+// so the cause is the leader itself or the node that relays its response.
+type interruptedError struct{}
+
+func (interruptedError) Error() string {
+	return "the connection was closed, because the leader or the connected node has stopped or lost contact with the " +
+		"cluster: run the command again"
+}
+
+// Unwrap makes the error an outage for cli.IsOutage.
+func (interruptedError) Unwrap() error { return io.ErrUnexpectedEOF }
 
 // UploadBody reads a file for one upload. The HTTP client may still be reading it after the response has arrived.
 type UploadBody struct {

@@ -69,10 +69,10 @@ type Reader struct {
 // NewReader returns a Reader.
 func NewReader(in io.Reader) *Reader { return &Reader{in: in} }
 
-var (
-	errClosed    = errors.New("the connection was closed")
-	errMalformed = errors.New("malformed frame")
-)
+// ErrClosed means that the stream has ended before its last frame.
+var ErrClosed = errors.New("the connection was closed")
+
+var errMalformed = errors.New("malformed frame")
 
 func (r *Reader) readFrame() (kind byte, payload []byte, err error) {
 	var header [5]byte
@@ -85,7 +85,7 @@ func (r *Reader) readFrame() (kind byte, payload []byte, err error) {
 		_, err = io.ReadFull(r.in, r.buffer)
 	}
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		err = errClosed
+		err = ErrClosed
 	}
 	return header[0], r.buffer, err
 }

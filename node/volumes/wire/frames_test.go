@@ -13,8 +13,8 @@ func TestTruncatedDataIsNotMistakenForTheEnd(t *testing.T) {
 	if _, err := w.Write(data); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.ReadAll(NewReader(bytes.NewReader(stream.Bytes()))); !errors.Is(err, errClosed) {
-		t.Errorf("without the end marker: got error %v, want errClosed", err)
+	if _, err := io.ReadAll(NewReader(bytes.NewReader(stream.Bytes()))); !errors.Is(err, ErrClosed) {
+		t.Errorf("without the end marker: got error %v, want ErrClosed", err)
 	}
 	if err := w.EndData(); err != nil {
 		t.Fatal(err)
