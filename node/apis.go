@@ -11,6 +11,7 @@ import (
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
 	"muster/node/feature"
+	"muster/node/frameworks/builtin"
 	"muster/node/peers"
 	"muster/node/users/userapi"
 )
@@ -56,6 +57,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		Started:        float64(n.started.UnixNano()) / 1e9,
 		Verbosity:      n.verbosity,
 		AgentID:        n.peers.AgentID,
+		NodeObstacle:   builtin.NodeObstacle,
 		Log:            n.log,
 		Leader:         n.peers.LeaderAPI,
 		ClusterMetrics: n.gauges.FetchClusterMetrics,

@@ -66,8 +66,13 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 		return
 	}
 	e := &explanation{m, f, agent}
-	for _, role := range roles {
-		out.Roles = append(out.Roles, e.role(role))
+	overQuota := m.checkRequestedQuota(f)
+	for _, name := range roles {
+		role := e.role(name)
+		if overQuota != nil {
+			explain.BlockRequests(role, explain.RequestExceedsQuota, overQuota.Error())
+		}
+		out.Roles = append(out.Roles, role)
 	}
 	answer()
 }

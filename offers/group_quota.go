@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/offers/acl"
 	"muster/offers/allocator"
 	"muster/offers/core/cluster"
 	"muster/offers/resource"
@@ -100,11 +101,31 @@ func (x *acceptance) checkGroupQuota(executor resource.Set, tasks ...*task.Prepa
 	for _, t := range tasks {
 		more = more.Add(tenant.UsageOf(t.Resources)).Add(tenant.Burst(t.Resources, t.Info.GetLimits(), 1))
 	}
-	accounts := x.m.groupAccounts()
-	for _, group := range x.m.Tenants.Settings.QuotasOf(tenant.PathOfFrameworks(x.rules.Group)) {
-		if err := group.CheckUsage(x.m.totalUsage(group.ID, accounts[group.ID]), more); err != nil {
+	return x.m.checkFrameworkUsage(x.rules.Group, more, x.m.groupAccounts())
+}
+
+// checkFrameworkUsage returns an error if a quota does not allow the frameworks of a group to use more.
+func (m *Master) checkFrameworkUsage(group string, more tenant.Usage, accounts map[string]groupAccount) error {
+	for _, limiting := range m.Tenants.Settings.QuotasOf(tenant.PathOfFrameworks(group)) {
+		if err := limiting.CheckUsage(m.totalUsage(limiting.ID, accounts[limiting.ID]), more); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkRequestedQuota returns an error if the quota of a framework's group allows none of its requests.
+func (m *Master) checkRequestedQuota(f *cluster.Framework) (err error) {
+	group := acl.GroupOf(f.Info)
+	if group == "" {
+		return nil
+	}
+	accounts := m.groupAccounts()
+	for _, request := range f.Requests {
+		err = m.checkFrameworkUsage(group, tenant.UsageOf(resource.Of(request.GetResources()...)), accounts)
+		if err == nil {
+			return nil
+		}
+	}
+	return err
 }

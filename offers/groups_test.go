@@ -365,3 +365,18 @@ func TestWorkerReportsNoPendingTasksForAUserWhoHasLeftTheGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestExplanationNamesTheQuotaThatARequestExceeds(t *testing.T) {
+	c := newGroupCluster(t)
+	c.addAgent(twoCPUs)
+	c.subscribe("ann", "s", "", "")
+	c.call(`type:REQUEST request{requests{` + twoCPUs + `}}`)
+	const cause = "It is waiting, but the quota of group /shop is too small: cpus: 2 of 3 in use, 2 more needed"
+	for _, used := range []float64{1, 2} {
+		c.useForServices(used)
+		c.send(`explain{call_id:1 framework:"m-0000"}`)
+		if strings.Contains(c.events, cause) != (used == 2) {
+			t.Errorf("with %v CPUs in use, got %s", used, c.events)
+		}
+	}
+}

@@ -29,6 +29,8 @@ type Config struct {
 	Verbosity *Verbosity
 	// AgentID resolves a node's name or ID to its agent ID. If it is nil, only agent IDs are accepted.
 	AgentID func(ctx context.Context, text string) (string, error)
+	// NodeObstacle returns why none of the agents can ever meet one of a framework's requests, or "". It may be nil.
+	NodeObstacle func(f *mesos.FrameworkInfo, role string, requests []*mesos.Request, agents []*mesos.AgentInfo) string
 	// Leader returns the address of the leader's API for a client, or "" if there is no leader. If the field is nil,
 	// this node is assumed to be the leader.
 	Leader func(client netip.Addr) string

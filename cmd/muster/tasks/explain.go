@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -50,14 +51,25 @@ FRAMEWORK is a framework ID, a unique ID prefix or suffix, or a unique name.`
 	return c
 }
 
-func showExplanation(c *cobra.Command, nodes *client.Client, query url.Values) error {
+// fetchExplanation returns an explanation and its JSON encoding.
+func fetchExplanation(
+	ctx context.Context, nodes *client.Client, query url.Values,
+) (*protocol.Explanation, json.RawMessage, error) {
 	var text json.RawMessage
-	if err := nodes.GetJSON(c.Context(), "/muster/v1/explain?"+query.Encode(), &text); err != nil {
-		return err
+	if err := nodes.GetJSON(ctx, "/muster/v1/explain?"+query.Encode(), &text); err != nil {
+		return nil, nil, err
 	}
 	var e protocol.Explanation
 	if err := mesos.UnmarshalJSON(text, &e); err != nil {
-		return fmt.Errorf("failed to decode the explanation: %w", err)
+		return nil, nil, fmt.Errorf("failed to decode the explanation: %w", err)
+	}
+	return &e, text, nil
+}
+
+func showExplanation(c *cobra.Command, nodes *client.Client, query url.Values) error {
+	e, text, err := fetchExplanation(c.Context(), nodes, query)
+	if err != nil {
+		return err
 	}
 	return output.Show(c, text, func(out *output.Printer) {
 		f := e.GetFrameworks()[0]

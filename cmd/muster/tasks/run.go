@@ -134,8 +134,13 @@ func exitOnNextInterrupt() {
 	time.AfterFunc(500*time.Millisecond, func() { signal.Reset(os.Interrupt) })
 }
 
-// run is the framework that `muster run` registers. Only the goroutine that handles events may access its fields.
+// run is the framework that `muster run` registers. Only the goroutine that handles events may access its fields,
+// except in requestWaitingTask.
 type run struct {
+	handling sync.Mutex      // held while an event is handled
+	session  *client.Session // of the last subscription
+	overdue  bool            // the wait has lasted long enough for a hint
+
 	requested bool // the leader knows the size of the waiting tasks
 	o         runOptions
 	command   *mesos.CommandInfo
@@ -203,10 +208,8 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 		return nil, err
 	}
 	r := &run{o: o, need: need, cmd: c, nodes: nodes, out: newEvents(c), tasks: map[string]*runTask{}}
-	if who.Group != "" {
-		if cause, permanent := r.quotaCause(c.Context()); permanent {
-			return nil, errors.New(cause)
-		}
+	if err := r.checkQuota(c.Context(), who.Group); err != nil {
+		return nil, err
 	}
 
 	r.warnings = nodewarnings.New(c, nodes)
@@ -332,13 +335,19 @@ func (r *run) onDisconnect(err error) {
 }
 
 func (r *run) handle(ctx context.Context, s *client.Session, e *scheduler.Event) error {
+	r.handling.Lock()
+	defer r.handling.Unlock()
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
+		r.session = s
 		if r.disconnectReported {
 			r.out.note("reconnected")
 		}
 		r.id, r.disconnectedAt, r.disconnectReported = s.FrameworkID().GetValue(), time.Time{}, false
 		r.requested = false
+		if r.overdue && len(r.waiting) > 0 {
+			return r.requestResources(ctx, s)
+		}
 	case scheduler.Event_OFFERS:
 		return r.handleOffers(ctx, s, e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
@@ -387,12 +396,15 @@ func (r *run) handleOffers(ctx context.Context, s *client.Session, offers []*mes
 		r.requested = false
 		return s.Suppress(ctx)
 	}
+	if r.need.NonRevocable().Empty() { // no node is held for revocable tasks
+		return nil
+	}
 	return r.requestResources(ctx, s)
 }
 
 // requestResources names the size of the waiting tasks once, so that a node can be held for them.
 func (r *run) requestResources(ctx context.Context, s *client.Session) error {
-	if r.requested || r.need.NonRevocable().Empty() {
+	if r.requested {
 		return nil
 	}
 	r.requested = true

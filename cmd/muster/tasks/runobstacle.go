@@ -2,63 +2,63 @@ package tasks
 
 import (
 	"context"
+	"errors"
+	"net/url"
 	"slices"
 
-	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/offers/mesos/master"
 	"muster/offers/tenant"
 )
 
-// lastingCause returns why free nodes would not let a task start, or "". It is only a hint, so it returns "" after an
-// error. The command keeps waiting, because it knows neither the offline nodes nor the autoscaled pools.
+// lastingCause returns the cluster's reason why free nodes would not let a task start, or "". It is only a hint, so it
+// returns "" after an error. The command keeps waiting, because nodes may return or be added.
 func (r *run) lastingCause(ctx context.Context) string {
-	agents, err := r.nodes.Get(ctx, master.Call_GET_AGENTS)
+	id := r.requestWaitingTask(ctx)
+	if id == "" {
+		return ""
+	}
+	e, _, err := fetchExplanation(ctx, r.nodes, url.Values{"framework": {id}})
 	if err != nil {
 		return ""
 	}
-
-	var machines []placement.Machine
-	for _, agent := range agents.GetGetAgents().GetAgents() {
-		if info := agent.GetAgentInfo(); r.o.node == "" || info.GetId().GetValue() == r.o.target.ID {
-			machines = append(machines, placement.MachineOf(info))
+	for _, role := range e.GetRoles() {
+		for _, finding := range role.GetFindings() {
+			if finding.Agents == nil { // it applies to all of them
+				return finding.GetDetail()
+			}
 		}
 	}
-	if found := placement.NodeObstacle(placement.Waiting{App: r.requirements(), Tasks: 1}, machines); found != nil {
-		return found.String()
-	}
-	cause, _ := r.quotaCause(ctx)
-	return cause
+	return ""
 }
 
-func (r *run) requirements() *definition.App {
-	return &definition.App{CPUs: r.o.cpus, Mem: r.o.mem, Disk: r.o.disk, Role: r.o.role, Pools: r.o.pools}
+// requestWaitingTask sends the size of a waiting task to the leader, which does not know it if it has made no offer. It
+// returns the framework's ID, or "" if it has not sent the size.
+func (r *run) requestWaitingTask(ctx context.Context) string {
+	r.handling.Lock()
+	defer r.handling.Unlock()
+	r.overdue = true
+	if r.session == nil || len(r.waiting) == 0 || r.requestResources(ctx, r.session) != nil {
+		return ""
+	}
+	return r.id
 }
 
-// quotaCause returns why the quota of the user's group does not allow a task, or "".
-func (r *run) quotaCause(ctx context.Context) (cause string, permanent bool) {
-	who, err := cli.Identity(ctx, r.nodes)
-	if r.o.revocable || err != nil || who.Group == "" {
-		return "", false
+// checkQuota returns an error if a task exceeds the whole quota of the user's group. It ignores a failure to read the
+// quotas, because the leader enforces them.
+func (r *run) checkQuota(ctx context.Context, group string) error {
+	if r.o.revocable || group == "" {
+		return nil
 	}
-	groups, err := enclosingGroups(ctx, r.nodes, who.Group)
-	if err != nil {
-		return "", false
-	}
-
-	cost := placement.QuotaCost(r.requirements())
+	groups, _ := enclosingGroups(ctx, r.nodes, group)
+	cost := placement.QuotaCost(&definition.App{CPUs: r.o.cpus, Mem: r.o.mem, Disk: r.o.disk})
 	for _, g := range groups {
 		if found := placement.QuotaObstacle(tenant.Quotas{g.Settings}, cost); found != nil {
-			return found.String(), true
-		}
-		used := tenant.NewAmounts(g.Used["cpus"], g.Used["mem"], g.Used["disk"], g.Used["gpus"])
-		if err := g.CheckQuota(used, cost); err != nil {
-			return err.Error(), false
+			return errors.New(found.String())
 		}
 	}
-	return "", false
+	return nil
 }
 
 // enclosingGroups returns the groups whose settings apply to a user's group.

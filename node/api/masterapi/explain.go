@@ -63,7 +63,11 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 		writeReply(w, reply)
 		return nil
 	}
-	return api.WriteObject(w, r, func(out *encode.Writer) { out.Message(reply.Explanation) })
+	e, err := m.withNodeObstacles(r.Context(), reply.Explanation)
+	if err != nil {
+		return err
+	}
+	return api.WriteObject(w, r, func(out *encode.Writer) { out.Message(e) })
 }
 
 // explainToGroup explains only the frameworks of a grant's group, and omits who else holds resources.

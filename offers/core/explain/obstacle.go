@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"slices"
 
 	"muster/offers/protocol"
 )
@@ -55,4 +56,17 @@ func (s Conditions) Obstacles() []*protocol.Explanation_Finding {
 		add("no_agents", "no agent is registered")
 	}
 	return out
+}
+
+// Reasons why no offer can meet a framework's requests, even if nodes become free.
+const (
+	RequestExceedsQuota = "request_exceeds_quota"
+	RequestFitsNoNode   = "request_fits_no_node"
+)
+
+// BlockRequests makes a cause the first finding and the verdict of a role. The allocator's findings show only the
+// consequences, such as declined offers.
+func BlockRequests(r *protocol.Explanation_Role, reason, cause string) {
+	r.Findings = slices.Insert(r.Findings, 0, &protocol.Explanation_Finding{Reason: new(reason), Detail: new(cause)})
+	r.Verdict = new("It is waiting, but " + cause + ".")
 }
