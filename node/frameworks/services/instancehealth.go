@@ -52,7 +52,7 @@ func (sv *Service) healthOf(now time.Time, i *Instance) InstanceHealth {
 		h.Task, h.Fault = failingTask(i), "its volume is lost"
 	case i.Healthy != nil && !*i.Healthy:
 		h.Task, h.Fault = failingTask(i), cmp.Or(i.Cause, "it fails its health check")
-	case f != nil && (!h.Ready || max(i.Backoff.Delay, sv.Delay) > seconds(sv.App.BackoffSeconds)): // or it keeps crashing
+	case f != nil && (!h.Ready || i.Backoff.Delay > seconds(sv.App.BackoffSeconds) || sv.failsRepeatedly()):
 		h.Task, h.Fault = f.Task, cmp.Or(f.Message, f.State)
 		if id, incarnation := placement.SplitTaskID(f.Task); f.Task == i.Task {
 			h.Task = failingTask(i)

@@ -54,10 +54,10 @@ func (u updater) recordRestarts(i *Instance, status *mesos.TaskStatus) {
 	}
 	*known = r.Count
 	u.storeInstance(i)
-	u.LastFailure = &Failure{
+	u.setLastFailure(&Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: mesos.TaskState_TASK_FAILED.String(), Version: i.Version,
 		Message: fmt.Sprintf("%s (offline restart %d)", r.Cause, r.Count), Started: i.Staged, Time: r.Time,
-	}
+	})
 	u.recordNodeFailure()
 	i.ReadySince = time.Time{}
 	u.recordTrialFailure(i)

@@ -257,7 +257,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	if f := sv.LastFailure; f != nil && sv.groupVolumeRestored(f) {
 		out.LastFailure = nil
 	} else if f != nil && now.Sub(f.Time) < time.Minute && max(f.Version, definition.Timestamp(f.Time)) >= sv.App.Version {
-		out.Failing = sv.Delay > seconds(sv.App.BackoffSeconds)
+		out.Failing = sv.failsRepeatedly()
 	}
 	out.PastFailure = out.LastFailure != nil && !sv.isFailureOf(sv.App.VersionInfo.LastConfigChange, out.LastFailure)
 	for _, i := range sv.Instances {

@@ -22,6 +22,34 @@ type Failure struct {
 	Time    time.Time `json:"time"`
 
 	GroupVolume string `json:"groupVolume,omitempty"` // the unavailable volume that caused it
+
+	// Round counts the failures in a row. Tasks that were launched before RoundBegan fail in the same round, so losing
+	// all instances together counts once. Both fields are zero in a record of 0.7.0.
+	Round      int       `json:"round,omitempty" since:"8,optional"`
+	RoundBegan time.Time `json:"roundBegan,omitzero" since:"8,optional"`
+}
+
+// setLastFailure assigns a new failure to its round. Like the backoff, the count restarts after a quiet period.
+func (sv *Service) setLastFailure(f *Failure) {
+	f.Round = 1
+	f.RoundBegan = f.Time
+	previous := sv.LastFailure
+	sv.LastFailure = f
+	if previous == nil || sv.App == nil || f.Time.Sub(previous.Time) > sv.Delay+seconds(sv.App.MaxLaunchDelaySeconds) {
+		return
+	}
+	if f.Started.Before(previous.RoundBegan) {
+		f.Round = previous.Round
+		f.RoundBegan = previous.RoundBegan
+	} else {
+		f.Round = previous.Round + 1
+	}
+}
+
+// failsRepeatedly reports whether the shared backoff has grown through more than one round of failures.
+func (sv *Service) failsRepeatedly() bool {
+	failedOnce := sv.LastFailure != nil && sv.LastFailure.Round == 1
+	return sv.Delay > seconds(sv.App.BackoffSeconds) && !failedOnce
 }
 
 // alive reports whether a task in this state is known to exist on its agent.
@@ -268,10 +296,10 @@ func launchWasLost(i *Instance, status *mesos.TaskStatus) bool {
 // broken nodes.
 func (u updater) recordFailure(i *Instance, state, message, groupVolume string) {
 	u.clearBrokenIfRecovered(i)
-	u.LastFailure = &Failure{
+	u.setLastFailure(&Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: u.now,
 		Started: i.Staged, GroupVolume: groupVolume,
-	}
+	})
 	u.store()
 	u.recordNodeFailure()
 	u.revokeStable(i)

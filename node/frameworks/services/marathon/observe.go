@@ -71,7 +71,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	if f != nil && restarts && slices.Contains(crashStates, f.State) {
 		s.LastCrash = problems.Crash{
 			Time: f.Time, Retry: a.Retry, Lifetime: f.Time.Sub(f.Started),
-			Message: "last failure on " + f.Host + ": " + f.Message, Repeated: a.backoffGrewTwice(),
+			Message: "last failure on " + f.Host + ": " + f.Message, Repeated: a.keepsCrashing(f),
 		}
 	}
 	return s
@@ -91,6 +91,14 @@ func (a assessment) observeFaults(faults []services.NodeFault) (out []problems.I
 		out = append(out, i)
 	}
 	return out
+}
+
+// keepsCrashing reports whether a replicated service's last failure is at least the third in a row. The backoff cannot
+// show that by itself, because it also grows with each of several instances that are lost together.
+func (a assessment) keepsCrashing(last *services.Failure) bool {
+	const rounds = 3
+	uncounted := last.Round == 0 // 0.7.0 has recorded it
+	return a.backoffGrewTwice() && (uncounted || last.Round >= rounds)
 }
 
 // backoffGrewTwice reports whether the launch delay is that of a third failure in a row, or has grown to its maximum.

@@ -24,3 +24,14 @@ func TestBackoffRevealsRepeatedCrashes(t *testing.T) {
 		}
 	}
 }
+
+func TestInstancesThatAreLostTogetherAreNoCrashLoop(t *testing.T) {
+	app := &definition.App{Instances: 3, BackoffSeconds: 1, BackoffFactor: 2, MaxLaunchDelaySeconds: 300}
+	for round, want := range []bool{true, false, false, true} {
+		failure := &services.Failure{State: "TASK_FAILED", Round: round}
+		a := assessment{Summary: services.Summary{App: app, Ready: 3, Backoff: 4 * time.Second, LastFailure: failure}}
+		if got := a.observe(nil).LastCrash.Repeated; got != want {
+			t.Errorf("round %d: got %v", round, got)
+		}
+	}
+}
