@@ -100,7 +100,7 @@ var mayImport = map[string][]string{
 	"node/monitoring/servicemetrics": {"node/frameworks/definition", "node/frameworks/services", "node/netmap", "node/network/ingress/traffic", "offers/acl", "offers/extension/composelabel"},
 	"node/monitoring/usage":          {"node/api/browse", "node/frameworks/definition", "node/frameworks/savings", "node/problems", "offers", "telemetry/workload"},
 	"node/monitoring/usage/recorder": {"offers/lib/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
-	"node/frameworks/savings":        {"offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
+	"node/frameworks/savings":        {"offers/tenant", "offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
 	"node/problems":                 {"offers/extension/pool", "offers/registry/gate", "offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
 	"node/monitoring/problemclient": {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
@@ -189,7 +189,7 @@ var mayImport = map[string][]string{
 	"node/api/logstream": {},
 	"node/api/logreader": {"node/api/logstream", "isolate/logs"},
 	"node/api/logapi":    {"node/api/logreader", "node/api/logsource", "node/api/logstream", "node/link", "node/peers", "isolate/logs", "offers"},
-	"node/api/nodetable": {"node/config/setting"},
+	"node/api/nodetable": {"node/config/setting", "offers/mesos"},
 	"node/api/ui":        {},
 
 	"node/netmap":                 {"offers/extension/composelabel"},

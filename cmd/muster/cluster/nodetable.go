@@ -125,6 +125,9 @@ func (n nodeStatus) describeState() string {
 	if n.Role == "gateway" && n.agent == nil { // a former worker keeps its agent until its tasks have ended
 		n.agentState = ""
 	}
+	if n.agent == nil { // otherwise agentState has it
+		state += withPrefix(", ", n.OutOfService)
+	}
 	return state + withPrefix(", out of the quorum: ", n.Fault) + withPrefix(", ", n.agentState)
 }
 

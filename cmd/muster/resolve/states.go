@@ -9,6 +9,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/node/api/nodetable"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -26,15 +27,10 @@ const (
 
 // AgentState returns a one-word state of an agent, or "" if it is active and nothing is wrong.
 func AgentState(a *master.Response_GetAgents_Agent) string {
-	drain := a.GetDrainInfo()
-	switch {
-	case drain.GetState() == mesos.DrainState_DRAINING:
-		return "draining"
-	case drain.GetState() == mesos.DrainState_DRAINED:
-		return "drained"
-	case a.GetDeactivated():
-		return "deactivated"
-	case !a.GetActive():
+	if state := nodetable.OutOfService(a.GetDrainInfo(), a.GetDeactivated()); state != "" {
+		return state
+	}
+	if !a.GetActive() {
 		return "inactive"
 	}
 	used, total := output.SumScalars(a.GetAllocatedResources()), output.SumScalars(a.GetTotalResources())

@@ -10,7 +10,6 @@ import (
 
 	"muster/node/api/listing"
 	"muster/node/api/nodetable"
-	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
 
@@ -26,7 +25,6 @@ type nodeRow struct {
 
 	Hostname  string   `json:"hostname,omitempty"`
 	Ill       string   `json:"ill,omitempty"` // describes a problem on a node that is otherwise running
-	Self      bool     `json:"self,omitempty"`
 	Zone      string   `json:"zone,omitempty"`
 	Address   string   `json:"address,omitempty"`
 	NAT       bool     `json:"nat,omitempty"`
@@ -39,14 +37,11 @@ type nodeRow struct {
 	Offered   *amounts `json:"offered,omitempty"`
 }
 
-// States of nodes. A node that is draining, drained or deactivated is still running.
+// States of nodes. A running node may also have one of those of nodetable.OutOfService.
 const (
 	up          = "up"
 	silent      = "silent"      // other nodes cannot reach the node
 	unreachable = "unreachable" // the leader has marked its agent unreachable
-	draining    = "draining"
-	drained     = "drained"
-	deactivated = "deactivated"
 )
 
 // nodes returns all nodes, keyed by agent ID, or by peer ID if they have no agent.
@@ -57,7 +52,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 			Row: nodetable.Row{
 				Peer: m.Peer, Name: m.Name, Agent: m.AgentID, Role: m.Role, State: up, Version: m.Version, Site: m.Site,
 			},
-			Hostname: m.Hostname, Self: m.Self, Zone: m.Zone, lastSeen: m.LastSeen,
+			Hostname: m.Hostname, Zone: m.Zone, lastSeen: m.LastSeen,
 			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Suspended, m.Fault, m.RejectReason),
 			NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress, suspended: m.Suspended, logLost: m.LogLost,
 			rejects: m.RejectReason != "",
@@ -69,7 +64,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	}
 	row := func(id string) *nodeRow {
 		if all[id] == nil {
-			all[id] = &nodeRow{Name: id, Agent: id, State: up}
+			all[id] = &nodeRow{Name: cmp.Or(c.Hostname(id), id), Agent: id, State: up}
 		}
 		return all[id]
 	}
@@ -82,7 +77,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	for _, a := range c.RecoveredAgents() {
 		r := row(a.GetId().GetValue())
 		total := amountsOf(a.GetResources())
-		r.Hostname, r.Name, r.Total = a.GetHostname(), nameOf(r, a.GetHostname()), &total
+		r.Hostname, r.Total = a.GetHostname(), &total
 		r.describePlacement(a)
 		if r.State == up {
 			r.State = awaited
@@ -96,41 +91,34 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	return all
 }
 
-func nameOf(r *nodeRow, hostname string) string {
-	if r.Name == r.Agent {
-		return cmp.Or(hostname, r.Name)
-	}
-	return r.Name
-}
-
 // describe fills in the leader's information about the node's agent.
 func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 	total, allocated := machineAmountsOf(a.GetTotalResources()), machineAmountsOf(a.GetAllocatedResources())
 	offered := machineAmountsOf(a.GetOfferedResources())
 	r.Total, r.Allocated, r.Offered = &total, &allocated, &offered
 	r.Hostname = a.GetAgentInfo().GetHostname()
-	r.Name = nameOf(r, r.Hostname)
 	r.describePlacement(a.GetAgentInfo())
 	r.Ill = cmp.Or(r.Ill, strings.Join(a.GetWithheld(), "; "))
 	if r.Since == 0 {
 		r.Since = seconds(cmp.Or(a.GetReregisteredTime(), a.GetRegisteredTime()))
 	}
+	r.OutOfService = nodetable.OutOfService(a.GetDrainInfo(), a.GetDeactivated())
 	if r.State != up {
 		return
 	}
-	switch {
-	case a.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
-		r.State = draining
-		if start := a.GetEstimatedDrainStartTime(); start != nil {
-			deadline := time.Duration(a.GetDrainInfo().GetConfig().GetDeadline().GetNanoseconds())
-			r.drainDue = time.Unix(0, start.GetNanoseconds()).Add(deadline)
+	if r.OutOfService == "" {
+		if !a.GetActive() && len(a.GetWithheld()) == 0 { // a full disk also makes an agent inactive
+			r.State = silent
 		}
-	case a.GetDrainInfo().GetState() == mesos.DrainState_DRAINED:
-		r.State = drained
-	case a.GetDeactivated():
-		r.State = deactivated
-	case !a.GetActive() && len(a.GetWithheld()) == 0: // a full disk also makes an agent inactive
-		r.State = silent
+		return
+	}
+
+	start := a.GetEstimatedDrainStartTime()
+	r.State = r.OutOfService
+	r.Since = seconds(start) // the time of a deactivation is unknown
+	if r.State == nodetable.Draining && start != nil {
+		deadline := time.Duration(a.GetDrainInfo().GetConfig().GetDeadline().GetNanoseconds())
+		r.drainDue = time.Unix(0, start.GetNanoseconds()).Add(deadline)
 	}
 }
 
@@ -177,7 +165,7 @@ func (c *cluster) nodeRows() []*nodeRow {
 	return rows
 }
 
-func (r *nodeRow) hasID(id string) bool { return id == "" || id == r.Agent || id == r.Peer }
+func (r *nodeRow) hasID(ids listing.Filter) bool { return ids.Matches(r.Agent) || ids.Matches(r.Peer) }
 
 func (c *cluster) listNodes(q listing.Query) (any, error) {
 	rows, err := listing.NewTopRows(q, nodeColumns, "name")
@@ -186,8 +174,9 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 	}
 	all := c.nodeRows()
 	l, states := &listing.List{Total: len(all), States: map[string]int{}}, q.Filter("state")
+	ids := q.Filter("id")
 	for _, r := range all {
-		if !r.hasID(q.Get("id")) || q.Get("site") != "" && q.Get("site") != r.Site ||
+		if !r.hasID(ids) || q.Get("site") != "" && q.Get("site") != r.Site ||
 			!q.Matches(r.Name, r.Hostname, r.Agent, r.Peer, r.Zone, r.Pool, r.Role, r.Address, r.SiteName) {
 			continue
 		}

@@ -23,7 +23,7 @@ func (c *cluster) nodeTable(q listing.Query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, words := c.nodeRows(), strings.Fields(q.Search)
+	all, words, ids := c.nodeRows(), strings.Fields(q.Search), q.Filter("id")
 	l := &listing.List{Total: len(all), States: map[string]int{}}
 	notes := nodetable.Notes{Healths: map[nodetable.Health]int{}, Unmatched: slices.Clone(filter.Selector.Nodes)}
 	slices.SortStableFunc(all, func(a, b *nodeRow) int { return strings.Compare(a.Name, b.Name) }) // breaks ties
@@ -36,12 +36,15 @@ func (c *cluster) nodeTable(q listing.Query) (any, error) {
 		notes.Unmatched = slices.DeleteFunc(notes.Unmatched, func(name string) bool {
 			return nodetable.Selector{Nodes: []string{name}}.Selects(member)
 		})
-		if !r.hasID(q.Get("id")) || !filter.MatchesMachine(&r.Row, member, c.now) || !r.containsAll(words) {
+		if !r.hasID(ids) || !filter.MatchesMachine(&r.Row, member, c.now) || !r.containsAll(words) {
 			continue
 		}
 		state, health := filter.MatchesState(&r.Row), filter.MatchesHealth(&r.Row)
 		if health {
 			l.States[r.State]++
+			if r.OutOfService != "" && r.OutOfService != r.State {
+				l.States[r.OutOfService]++
+			}
 		}
 		if state {
 			notes.Healths[r.Health]++

@@ -11,6 +11,9 @@ import (
 
 	"muster/node/api/nodetable"
 	"muster/node/fleet/selector"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/view"
 )
 
 type tablePage struct {
@@ -134,5 +137,29 @@ func TestSiteWithAFailingServiceIsDegraded(t *testing.T) {
 	var page struct{ Rows []siteRow }
 	if r.get("sites?state=degraded", &page); len(page.Rows) != 1 || page.Rows[0].ID != "town1" || page.Rows[0].Unhealthy != 1 {
 		t.Errorf("got %+v", page.Rows)
+	}
+}
+
+func TestNodeStaysDrainedWhileItIsOffline(t *testing.T) {
+	r, facts := newTableRig(t, 3)
+	r.cfg.Members()[1].Alive = false
+	for _, id := range []string{"S0", "S1"} {
+		r.view.Apply(view.AgentEvent(&master.Response_GetAgents_Agent{
+			AgentInfo:               &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}},
+			DrainInfo:               &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()},
+			EstimatedDrainStartTime: &mesos.TimeInfo{Nanoseconds: new(int64(7e9))},
+		}))
+	}
+	unregistered := facts.Members["p2"]
+	unregistered.OutOfService = nodetable.Drained
+	facts.Members["p2"] = unregistered
+	r.checkTable(map[string]string{
+		"state=drained": "shop0 shop1 shop2", "state=offline": "shop1 shop2", "state=draining": "", "id=S0,p2": "shop0 shop2",
+	})
+
+	var page struct{ Rows []nodeRow }
+	r.get("node-table?id=S0", &page)
+	if got := page.Rows[0].Since; got != 7 {
+		t.Errorf("the node is drained since %v, want the start of the drain", got)
 	}
 }

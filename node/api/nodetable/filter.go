@@ -26,7 +26,7 @@ type Filter struct {
 }
 
 var states = []string{
-	"online", "offline", "up", "silent", "unreachable", "awaited", "draining", "drained", "deactivated",
+	"online", "offline", "up", "silent", "unreachable", "awaited", Draining, Drained, Deactivated,
 }
 
 // ParseFilter parses query parameters. It rejects empty values and unknown parameters, because ignoring them would
@@ -138,7 +138,7 @@ func (f *Filter) MatchesState(r *Row) bool {
 	if r.Offline() {
 		class = "offline"
 	}
-	return allows(f.states, r.State) || allows(f.states, class)
+	return allows(f.states, r.State) || allows(f.states, class) || allows(f.states, r.OutOfService)
 }
 
 // MatchesHealth applies the condition on the health.

@@ -38,6 +38,8 @@ type Row struct {
 	Labels     []string `json:"labels,omitempty"`     // KEY=VALUE
 	Attributes []string `json:"attributes,omitempty"` // KEY=VALUE; the node sets them itself, so no filter uses them
 
+	OutOfService string `json:"out_of_service,omitempty"` // see OutOfService; State repeats it if the node is online
+
 	Version     string `json:"version,omitempty"`
 	OS          string `json:"os,omitempty"`
 	Disk        Disk   `json:"disk,omitzero"`
@@ -91,6 +93,8 @@ type Member struct {
 	Pool    string
 	Labels  map[string]string
 	Matches func(Selector) bool // nil if the node is not a member
+
+	OutOfService string // of its agent, even if that is not registered
 }
 
 // Selector has the fields of the selector that settings and upgrades use. Member.Matches applies that selector's rules.
@@ -119,6 +123,9 @@ func (r *Row) SetMember(m Member) {
 		r.Labels = append(r.Labels, key+"="+m.Labels[key])
 	}
 	r.Attributes = slices.DeleteFunc(claimed, func(label string) bool { return slices.Contains(r.Labels, label) })
+	if r.OutOfService == "" && (r.Offline() || r.State == "awaited") { // the view omits unregistered agents
+		r.OutOfService = m.OutOfService
+	}
 	if r.Version == "" {
 		r.Version = m.Version
 	}

@@ -105,7 +105,12 @@ func (f *Feature) deleteRemoved(tx *feature.Tx[nodetable.Machine]) error {
 func (f *Feature) listMembers(machines map[string]nodetable.Machine) map[string]nodetable.Member {
 	members := make(map[string]nodetable.Member, len(machines))
 	f.cfg.Terms.Read(func(s *registry.State) {
-		replaced := replacement.Predecessors(s)
+		replaced, outOfService := replacement.Predecessors(s), map[string]string{}
+		for _, a := range s.SharedAgents() {
+			if a.GetDeactivated() && a.GetStatus() != registry.Agent_GONE {
+				outOfService[a.GetPeerId()] = nodetable.OutOfService(a.GetDrainInfo(), true)
+			}
+		}
 		for _, m := range s.Members() {
 			peer, a := m.GetPeerId(), m.GetAssignment()
 			node := selector.Node{
@@ -113,7 +118,7 @@ func (f *Feature) listMembers(machines map[string]nodetable.Machine) map[string]
 				Predecessors: replaced[peer],
 			}
 			members[peer] = nodetable.Member{
-				Machine: machines[peer], Pool: node.Pool, Labels: node.Labels,
+				Machine: machines[peer], Pool: node.Pool, Labels: node.Labels, OutOfService: outOfService[peer],
 				Matches: func(s nodetable.Selector) bool {
 					return selector.Selector{Nodes: s.Nodes, Pools: s.Pools, Labels: s.Labels}.Matches(node)
 				},
