@@ -6,10 +6,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/node/feature"
 	"muster/node/frameworks/placement"
 	"muster/offers/allocator"
+	"muster/offers/registry"
 	"muster/offers/tenant"
 )
 
@@ -48,6 +50,7 @@ func (f *Feature) withShares(
 			})
 		}
 	}
+	capacity := sync.OnceValue(f.capacity)
 	for i, g := range list {
 		if g.Nested && tenants.ShareOf(tenant.PathOfFrameworks(g.ID)) != g.ID {
 			continue // it competes as a part of an enclosing group
@@ -55,10 +58,45 @@ func (f *Feature) withShares(
 		c := byName[g.ID]
 		c.Name, c.Weight = g.ID, g.ShareWeight()
 		wait := f.waitOf(tenants.Settings, c, waiting[g.ID])
-		list[i].Share = &tenant.Share{Used: c.Share, Fair: competitors.FairShare(c), Waiting: wait}
+		fair := competitors.FairShare(c)
+		if quota := tenants.Settings.QuotasOf(tenant.PathOfFrameworks(g.ID)).Lowest(); quota != nil {
+			fair = min(fair, max(c.Share, shareOfQuota(quota, capacity())))
+		}
+		list[i].Share = &tenant.Share{Used: c.Share, Fair: fair, Waiting: wait}
 	}
 	slices.SortFunc(list, func(a, b tenant.Status) int { return cmp.Compare(a.ID, b.ID) })
 	return list, nil
+}
+
+// capacity returns the resources of the admitted agents, by name.
+func (f *Feature) capacity() map[string]float64 {
+	var agents []*registry.Agent
+	f.cfg.Terms.Read(func(s *registry.State) { agents = s.SharedAgents() })
+	total := map[string]float64{}
+	for _, a := range agents {
+		if a.GetStatus() == registry.Agent_ADMITTED {
+			for _, r := range a.GetInfo().GetResources() {
+				total[r.GetName()] += r.GetScalar().GetValue()
+			}
+		}
+	}
+	return total
+}
+
+// shareOfQuota returns the largest fraction of a limited resource that a quota allows. Every task needs CPUs and
+// memory, so only a limit on one of those restricts the share.
+func shareOfQuota(quota tenant.Quota, capacity map[string]float64) (share float64) {
+	restricts := false
+	for name, limit := range quota {
+		if capacity[name] > 0 {
+			share = max(share, limit/capacity[name])
+			restricts = restricts || name == "cpus" || name == "mem"
+		}
+	}
+	if !restricts {
+		return 1
+	}
+	return share
 }
 
 // waitOf summarizes a group's waiting tasks, or returns nil if it has none.

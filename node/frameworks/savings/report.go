@@ -2,11 +2,13 @@ package savings
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 	"muster/telemetry/workload"
 )
 
@@ -20,6 +22,9 @@ type Report struct {
 	Evictions         Evictions `json:"evictions"`         // likewise
 	MinHistorySeconds float64   `json:"minHistorySeconds"`
 	Machines          *Machines `json:"machines,omitempty"`
+
+	// UsedByGroup is the mean usage of all instances in each group and its subgroups. It omits unmeasured workloads.
+	UsedByGroup map[string]workload.Resources `json:"usedByGroup,omitempty"`
 }
 
 // Row describes one service or job. Resources are per instance, except for Waste.
@@ -69,10 +74,29 @@ func (c Cluster) Report(grant acl.Grant, minHistory MinHistory) Report {
 	slices.SortFunc(r.Workloads, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(share(b), share(a)), cmp.Compare(a.ID, b.ID))
 	})
+	r.UsedByGroup = c.usedByGroup(grant, r.Workloads)
 	if grant.Group == "" {
 		r.Machines = &Machines{Total: len(c.Nodes), Spare: c.spareNodes(nil), SpareIfResized: c.spareNodes(r.Workloads)}
 	}
 	return r
+}
+
+func (c Cluster) usedByGroup(grant acl.Grant, rows []Row) map[string]workload.Resources {
+	sums := map[string]workload.Resources{}
+	for _, r := range rows {
+		if c.Histories[r.ID].Seconds == 0 {
+			continue
+		}
+		id := r.ID
+		if !IsService(id) {
+			id = tenant.PathOfJob(id)
+		}
+		used := workload.Resources{CPUs: r.Instances * r.Used.CPUs, Mem: r.Instances * r.Used.Mem}
+		for group := path.Dir(id); len(group) > 1 && grant.CoversGroup(group); group = path.Dir(group) {
+			sums[group] = plus(sums[group], used)
+		}
+	}
+	return sums
 }
 
 func (c Cluster) row(id string, running int, minHistory MinHistory) Row {

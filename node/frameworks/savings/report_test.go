@@ -86,3 +86,13 @@ func TestThrottledServiceKeepsItsCPUs(t *testing.T) {
 		t.Errorf("got %v CPUs, want 2", got)
 	}
 }
+
+func TestUsageIsAddedUpByVisibleGroup(t *testing.T) {
+	all := fullCluster().Report(acl.Grant{}, MinHistory{}).UsedByGroup
+	if len(all) != 2 || all["/shop"].CPUs != 4 {
+		t.Errorf("got %+v, want 4 CPUs in /shop, and /etl", all)
+	}
+	if own := fullCluster().Report(acl.Grant{Group: "/etl"}, MinHistory{}).UsedByGroup; len(own) != 1 {
+		t.Errorf("a user of /etl gets %+v", own)
+	}
+}
