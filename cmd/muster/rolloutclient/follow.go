@@ -56,7 +56,7 @@ func (s Subject) ShowOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 		if err != nil {
 			return err
 		}
-		if !next.Started.Equal(r.Started) {
+		if !next.Started.Equal(r.Started) || (r.State == waves.Canceled && s.Kind != waves.Settings) {
 			return fmt.Errorf("the %s was canceled or replaced", s.Kind)
 		}
 	}
@@ -167,7 +167,7 @@ func explain(r waves.Rollout) (lines []string) {
 		}
 	case r.State == waves.Paused:
 		add("the rollout is paused: `muster rollout resume %s` continues it", kind)
-	case r.State == waves.Canceled:
+	case r.State == waves.Canceled && kind == waves.Settings:
 		add("the profiles keep their new values: `muster rollout rollback settings` restores them, " +
 			"and any other edit rolls them out")
 	case r.State == waves.AwaitingPromotion && r.Reason != "":

@@ -31,6 +31,8 @@ type plan struct {
 	Started time.Time     `json:"started"`
 	Timeout time.Duration `json:"timeout"`
 	Epoch   uint64        `json:"epoch,omitempty"`
+
+	Canceled bool `json:"canceled,omitempty" since:"8,optional"` // the unfinished nodes are skipped
 }
 
 type step struct {

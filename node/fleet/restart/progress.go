@@ -78,6 +78,7 @@ func (p *progress) put(m rollout.Member, s step) {
 func (p *progress) Spec() waves.Spec {
 	plan := p.entries[planKey].Plan
 	s := waves.Spec{ID: plan.ID, Target: plan.Target, Started: plan.Started, Prepares: true, Timeout: waves.DefaultRestartTimeout}
+	s.Canceled = plan.Canceled
 	if p.kind == waves.Reboot {
 		s.Timeout, s.WaveSize, s.MustReturn = waves.DefaultRebootTimeout, waves.DefaultRebootSize, true
 	}
@@ -148,10 +149,11 @@ func (s step) after(r report, sent time.Time) step {
 }
 
 func (p *progress) Act(action waves.Action, members []rollout.Member) error {
+	if plan := p.entries[planKey].Plan; plan.Canceled {
+		return feature.Errorf(http.StatusConflict, "the %s was canceled: see `%s --help`", plan.Target, p.kind.Command())
+	}
 	if action == waves.Cancel {
-		for key := range p.entries {
-			p.table.In(p.tx.Batch).Delete(key)
-		}
+		p.cancel()
 	}
 	for _, m := range members {
 		switch s := p.entries[m.Peer].Step; {
@@ -164,4 +166,21 @@ func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 		}
 	}
 	return nil
+}
+
+// cancel skips the unfinished nodes. The plan stays until the next one, to show which nodes have restarted.
+func (p *progress) cancel() {
+	for key, e := range p.entries {
+		switch state := e.Step.State; {
+		case key == planKey:
+			e.Plan.Canceled = true
+		case state == waves.Done, state == waves.Current, state == waves.Skipped:
+			continue
+		case state == waves.Changing:
+			e.Step = step{State: waves.Skipped, Reason: "the rollout was canceled while it was restarting"}
+		default:
+			e.Step = step{State: waves.Skipped, Reason: cmp.Or(e.Step.Reason, "the rollout was canceled")}
+		}
+		p.table.In(p.tx.Batch).Put(key, e)
+	}
 }

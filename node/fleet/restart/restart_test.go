@@ -334,3 +334,22 @@ func TestRetryDoesNotRepeatRebootThatHasHappened(t *testing.T) {
 		w.expect(waves.Complete, "a")
 	})
 }
+
+func TestCanceledRebootKeepsItsListAndRebootsNothingMore(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("b", func(n *fakeNode) { n.offline = true })
+		w.request("reboot", `{"selector": {"nodes": ["a", "b"]}}`, http.StatusOK)
+		w.expect(waves.AwaitingOffline, "a")
+		w.request("reboot/cancel", "", http.StatusOK)
+		w.edit("b", func(n *fakeNode) { n.offline = false })
+		w.request("reboot/resume", `{"selector": {"nodes": ["b"]}}`, http.StatusConflict)
+		w.failOver()
+		r := w.expect(waves.Canceled, "a")
+		if len(r.Names(waves.Done)) != 1 || len(r.Names(waves.Skipped)) != 1 || len(r.Actions) > 0 {
+			w.Errorf("got %+v, want one node done, one skipped, and no action", r)
+		}
+
+		w.request("reboot", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
+		w.expect(waves.Complete, "ax")
+	})
+}

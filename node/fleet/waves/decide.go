@@ -121,6 +121,8 @@ func (d *decider) checkHalt() (_ Status, reason string) {
 	isLiveLeftover := func(n Node) bool { return c.Leftovers[n.Peer].Window != nil && isLive(n) }
 	due := d.count(func(n Node) bool { return n.State.isDue() && !d.hasFailed(n) })
 	switch {
+	case d.spec.Canceled:
+		return Canceled, ""
 	case c.Halt == Paused && d.spec.Blocker == "": // it also holds the next change
 		return Paused, ""
 	case due+failed == 0:
@@ -345,6 +347,9 @@ func (d *decider) describe(status Status, reason string, stored []Node) {
 }
 
 func (d *decider) availableActions(status Status) []Action {
+	if d.spec.Canceled {
+		return []Action{}
+	}
 	halted, failed := d.Control.Halt != "", d.count(d.hasFailed) > 0
 	available := map[Action]bool{
 		Pause:    !halted && status != Complete && status != Stopped,

@@ -84,6 +84,8 @@ type Spec struct {
 	Target  string // see Rollout
 	Started time.Time
 	Blocker string // why no node may change, or ""
+	// Canceled means that the change is only a record, in which no node is due. Control.Halt can be undone instead.
+	Canceled bool
 
 	Timeout    time.Duration // for a restarted node to become healthy
 	WaveSize   int           // the default of Policy.WaveSize [DefaultSize]
