@@ -47,6 +47,12 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 
 // changeAssignment applies a change to m, and returns the operation that stores it.
 func changeAssignment(m *peers.MemberInfo, change apitypes.AssignmentChange) (*registry.Op, error) {
+	for _, label := range change.RemoveLabels {
+		if key, _, hasValue := strings.Cut(label, "="); hasValue {
+			return nil, fmt.Errorf("%w: cannot remove the label %.80q: give only its key, %.80q",
+				feature.ErrRefused, label, key)
+		}
+	}
 	m.Pool, m.Labels = change.Apply(m.Pool, m.Labels)
 	assignment, err := newAssignment(m.Pool, m.Labels)
 	assign := &registry.AssignMember{PeerId: &m.Peer, Assignment: assignment}
