@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"os/user"
 	"slices"
+	"sync"
 	"time"
 	"uuid"
 

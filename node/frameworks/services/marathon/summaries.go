@@ -21,13 +21,15 @@ type summary struct {
 	ID        string  `json:"id"`
 	State     string  `json:"state"` // display label for the service; see standing
 	Why       string  `json:"why,omitempty"`
-	Ready     int     `json:"ready"`
+	Ready     int     `json:"ready"` // omits the surplus instances of an update
 	Instances int     `json:"instances"`
 	Changed   float64 `json:"changed"` // time of the last configuration change, in Unix seconds
 
 	Condition ServiceCondition `json:"condition"`       // see conditionOf
 	Image     string           `json:"image,omitempty"` // empty for a pod, and for a service without an image
 	Version   int              `json:"version"`         // the number of the current version
+
+	DeploymentFailed bool `json:"deploymentFailed,omitempty"` // Why has the cause
 }
 
 // summaries handles GET /muster/v1/browse/services. With by=condition, it counts and filters the services by their
@@ -219,9 +221,9 @@ func summaryOf(scheduler *services.Scheduler, s assessment, machines []placement
 	// Parsing cannot fail, because the scheduler wrote the timestamp.
 	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange)
 	return summary{
-		ID: s.App.ID, State: standing(s.Summary), Ready: s.Ready, Instances: s.App.Instances,
+		ID: s.App.ID, State: standing(s.Summary), Ready: min(s.Ready, s.App.Instances), Instances: s.App.Instances,
 		Changed: float64(changed.UnixMilli()) / 1e3, Condition: s.condition, Image: s.App.Image(),
-		Version: scheduler.VersionNumber(s.App.ID), Why: s.why(machines, h),
+		Version: scheduler.VersionNumber(s.App.ID), Why: s.why(machines, h), DeploymentFailed: s.Verdict.Failed(),
 	}
 }
 

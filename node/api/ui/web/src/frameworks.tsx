@@ -4,7 +4,8 @@ import { request, Failure, failureOf, useRows } from "./api";
 import { megabytes, number, plural, span } from "./format";
 import { List, type Column } from "./list";
 import { OfferList } from "./offers";
-import { Ago, Fact, Facts, FrameworkLink, Loading, NodeLink, Problem, RoleLink, Section, State } from "./parts";
+import { AgentLink } from "./nodename";
+import { Ago, Fact, Facts, FrameworkLink, Loading, Problem, RoleLink, Section, State } from "./parts";
 import { to, useRoute } from "./route";
 import { TaskList } from "./tasks";
 import type { FrameworkRow, Resource } from "./types";
@@ -177,7 +178,7 @@ function Why({ framework }: { framework: string }) {
                 {f.examples?.slice(0, 3).map(e => (
                   <span class="example">
                     {" "}
-                    <NodeLink id={e.agent_id} name={e.hostname} /> <span class="dim">{texts(e.available)}</span>
+                    <AgentLink id={e.agent_id} host={e.hostname} /> <span class="dim">{texts(e.available)}</span>
                   </span>
                 ))}
               </li>

@@ -1,16 +1,18 @@
 // The page that shows how the groups share the cluster.
 import { usePoll } from "./api";
 import { megabytes, number, plural } from "./format";
-import { Meter, Pending } from "./parts";
+import { Meter, Pending, Problem } from "./parts";
 
 type Amounts = Record<string, number>;
+
+type Usage = Record<string, Amounts>; // by group
 
 interface Group {
   id: string;
   weight?: number;
   nested?: boolean;
   quota?: Amounts;
-  used: Amounts;
+  used: Amounts; // allocated
   share?: {
     used: number;
     fair: number;
@@ -39,27 +41,34 @@ function waiting({ share }: Group): string {
 
 export function Groups() {
   const { value: groups, failure } = usePoll<Group[]>("muster/v1/groups?shares=true");
+  const { value: savings, failure: unmeasured } = usePoll<{ usedByGroup?: Usage }>("muster/v1/savings", 60_000);
   if (!groups) return <Pending failure={failure} />;
   return (
     <>
       <h1>Groups</h1>
       <p class="intro">
-        A group's share is the largest fraction that it uses of any resource. Freed resources go to the group that is
-        furthest below its fair share. To change a weight, run <code>muster group set GROUP --weight N</code>.
+        A group's share is the largest fraction of any resource that is allocated to it. Freed resources go to the group
+        that is furthest below its fair share. To change a weight, run <code>muster group set GROUP --weight N</code>.
+        "Used" is the measured mean of its services and jobs, as in <a href="#/savings">Savings</a>.
       </p>
-      {groups.length ? <Table groups={groups} /> : <p class="none">No group has settings or tasks.</p>}
+      <Problem failure={unmeasured} />
+      {groups.length ? (
+        <Table groups={groups} usage={savings?.usedByGroup ?? {}} />
+      ) : (
+        <p class="none">No group has settings or tasks.</p>
+      )}
     </>
   );
 }
 
-function Table({ groups }: { groups: Group[] }) {
+function Table({ groups, usage }: { groups: Group[]; usage: Usage }) {
   return (
     <div class="scroll">
       <table class="rows">
         <caption>Groups</caption>
         <thead>
           <tr>
-            {["Group", "Weight", "Share", "Fair share", "In use", "Quota", "Waiting"].map(title => (
+            {["Group", "Weight", "Share", "Fair share", "Allocated", "Used", "Quota", "Waiting"].map(title => (
               <th scope="col">{title}</th>
             ))}
           </tr>
@@ -82,7 +91,8 @@ function Table({ groups }: { groups: Group[] }) {
                 )}
               </td>
               <td data-title="Fair share">{g.share ? percent(g.share.fair) : "–"}</td>
-              <td data-title="In use">{amounts(g.used)}</td>
+              <td data-title="Allocated">{amounts(g.used)}</td>
+              <td data-title="Used">{amounts(usage[g.id], true)}</td>
               <td data-title="Quota">{amounts(g.quota, true)}</td>
               <td data-title="Waiting">
                 <span class="why">{waiting(g)}</span>

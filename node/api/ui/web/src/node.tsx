@@ -29,9 +29,11 @@ export function OneNode({ id }: { id: string }) {
       <div class="title">
         <h1>{n.name}</h1>
         <NodeState of={n} />
-        <span class="dim">
-          {n.state === "up" && "online "}for <Ago at={n.since} />
-        </span>
+        {!!n.since && (
+          <span class="dim">
+            {n.state === "up" && "online "}for <Ago at={n.since} />
+          </span>
+        )}
         <NodeActions nodes={[n]} onDone={setResult} />
       </div>
       {result && (

@@ -30,7 +30,7 @@ export interface NodeRow {
   role?: string;
   state: string;
   ill?: string;
-  self?: boolean;
+  out_of_service?: "draining" | "drained" | "deactivated"; // also while the node is offline
   zone?: string;
   pool?: string;
   labels?: string[];

@@ -112,8 +112,8 @@ function Drain({ nodes, onDone, onFailed }: Props) {
     onFailed?.([...errors.keys()]);
     throw new Failure(0, `Failed on ${errors.size} of ${targets.length}: ${abbreviate([...errors.values()], 3)}`);
   };
-  const active = nodes.filter(n => n.agent && !["draining", "drained"].includes(n.state));
-  const inactive = nodes.filter(n => ["draining", "drained", "deactivated"].includes(n.state));
+  const active = nodes.filter(n => n.agent && n.out_of_service !== "draining" && n.out_of_service !== "drained");
+  const inactive = nodes.filter(n => n.out_of_service);
   const tasks = active.reduce((sum, n) => sum + n.tasks, 0);
   return (
     <>

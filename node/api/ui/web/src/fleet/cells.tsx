@@ -12,6 +12,12 @@ export const isOffline = (n: NodeRow) => n.state === "silent" || n.state === "un
 /** NodeState is green only if the node is up, and none of its services is failing, starting or unknown. */
 export function NodeState({ of: n }: { of: NodeRow }) {
   const partial = useRoute().query.has("service"); // the row's health then ignores the other services
+  if (n.out_of_service && n.out_of_service !== n.state)
+    return (
+      <>
+        <State of={n.state} /> <State of={n.out_of_service} />
+      </>
+    );
   if (n.state !== "up") return <State of={n.state} />;
   if (n.health === "unhealthy") return <State of="unhealthy" />;
   if (n.ill) return <State of="degraded" />;

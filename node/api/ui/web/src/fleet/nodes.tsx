@@ -61,7 +61,7 @@ function LastContact({ of: n }: { of: NodeRow }) {
 }
 
 const resources: Column<NodeRow>[] = [
-  { title: "Role", sort: "role", cell: n => [n.role, n.self && <span class="tag">this node</span>] },
+  { title: "Role", sort: "role", cell: n => n.role },
   { title: "Address", phone: "bare", has: n => n.address || n.nat, cell: n => <Address of={n} /> },
   { title: "Tasks", sort: "tasks", figures: true, cell: n => n.tasks },
   { title: "CPUs", sort: "cpus", cell: n => <Taken of={n.allocated} total={n.total} which="cpus" /> },

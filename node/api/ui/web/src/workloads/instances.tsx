@@ -3,7 +3,8 @@ import { useMemo } from "preact/hooks";
 import { useRows } from "../api";
 import { number, ownerOf, secondsOf } from "../format";
 import { List, Table, type Column } from "../list";
-import { Ago, NodeLink, State, stateLabel, tone } from "../parts";
+import { AgentLink } from "../nodename";
+import { Ago, State, stateLabel, tone } from "../parts";
 import { to } from "../route";
 import type { TaskRow } from "../types";
 import { service } from "./kinds";
@@ -32,7 +33,7 @@ function columnsFor(id: string, framework: string | undefined): Column<Instance>
       ),
     },
     { title: "State", sort: "state", cell: i => <State of={stateOf(i)} /> },
-    { title: "Node", sort: "host", cell: i => <NodeLink id={i.slaveId} name={i.host} /> },
+    { title: "Node", sort: "host", cell: i => <AgentLink id={i.slaveId} host={i.host} /> },
     { title: "Address", minor: true, has: i => i.ipAddresses.length, cell: i => i.ipAddresses[0]?.ipAddress },
     { title: "Host ports", has: i => i.ports.length, cell: i => i.ports.join(", ") },
     {
@@ -68,7 +69,7 @@ export function Instances({ id, tasks }: { id: string; tasks: TaskRow[] | undefi
 }
 
 const missingColumns: Column<MissingInstance>[] = [
-  { title: "Node without an instance", cell: n => (n.agentId ? <NodeLink id={n.agentId} name={n.host} /> : n.host) },
+  { title: "Node without an instance", cell: n => (n.agentId ? <AgentLink id={n.agentId} host={n.host} /> : n.host) },
   { title: "Reason", cell: n => <span class="why">{n.reason}</span> },
 ];
 

@@ -203,13 +203,18 @@ function Actions({ of: a }: { of: App }) {
         fields={
           hasData(a) && (
             <label>
-              <input type="checkbox" required /> Also destroy the data in its volumes
+              <input type="checkbox" required /> Also move its volumes to the trash
             </label>
           )
         }
       >
         All instances are stopped, and the service and its versions are deleted.
-        {hasData(a) && <b> The data in its volumes is destroyed. To keep the data, scale the service to 0 instead.</b>}
+        {hasData(a) && (
+          <p>
+            <b>Its volumes move to the trash.</b> They are erased after the trash period, or when their disk is needed.
+            Until then, <code>muster volume undelete</code> restores them. To keep them, scale the service to 0 instead.
+          </p>
+        )}
       </Act>
     </span>
   );

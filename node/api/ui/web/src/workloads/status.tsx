@@ -2,7 +2,8 @@
 import { Act } from "../act";
 import { send, usePoll } from "../api";
 import { secondsOf } from "../format";
-import { Ago, NodeLink, Problem, ServiceLink, tone } from "../parts";
+import { AgentLink } from "../nodename";
+import { Ago, Problem, ServiceLink, tone } from "../parts";
 import { to } from "../route";
 import { Rollout } from "./instances";
 import { appURL, service } from "./kinds";
@@ -36,14 +37,14 @@ export function LastFailure({ view: { app: a } }: { view: ServiceView }) {
     <>
       {last.message || last.state}
       <p class="dim">
-        <Ago at={secondsOf(last.timestamp)} /> ago on <NodeLink id={last.slaveId} name={last.host} />
+        <Ago at={secondsOf(last.timestamp)} /> ago on <AgentLink id={last.slaveId} host={last.host} />
       </p>
     </>
   );
 }
 
 function InProgress({
-  view: { app: a, mayChange, version },
+  view: { app: a, mayChange, version, deploymentFailed },
   progress,
 }: {
   view: ServiceView;
@@ -53,10 +54,11 @@ function InProgress({
   const d = value?.find(d => d.id === a.deployments[0]!.id);
   const rollout = a.canaryStatus?.rollout;
   return (
-    <section class="reason info">
+    <section class={deploymentFailed ? "reason bad" : "reason info"}>
       <header>
         <h2>
-          {a.canaryStatus && !rollout ? "Canary of" : "Deploying"} version {version}
+          {deploymentFailed ? "Failed to deploy" : a.canaryStatus && !rollout ? "Canary of" : "Deploying"} version{" "}
+          {version}
         </h2>
         {mayChange !== false && d && (
           <span class="actions" key={d.id}>
@@ -79,8 +81,8 @@ function InProgress({
               sure="Undo the deployment"
               work={() => send("DELETE", `v2/deployments/${encodeURIComponent(d.id)}`)}
             >
-              These services are rolled back: {rollbackTargets(d)}. A service that the deployment created is deleted
-              with its volumes.
+              These services are rolled back: {rollbackTargets(d)}. A service that the deployment created is deleted,
+              and its volumes move to the trash.
             </Act>
           </span>
         )}

@@ -10,6 +10,7 @@ export interface ServiceRow {
   changed: number;
   image?: string;
   version?: number;
+  deploymentFailed?: boolean;
 }
 
 export interface ServiceView extends ServiceRow {

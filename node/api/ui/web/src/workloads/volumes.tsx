@@ -3,7 +3,8 @@ import { url, usePoll } from "../api";
 import { megabytes } from "../format";
 import { useIdentity } from "../identity";
 import { Table, type Column } from "../list";
-import { Ago, NodeLink, Pending, Section, State } from "../parts";
+import { AgentLink } from "../nodename";
+import { Ago, Pending, Section, State } from "../parts";
 import { CSIVolumes } from "./csi";
 import { Backups, Moves, ofService, Owner } from "./transfers";
 import type { App, Mount } from "./types";
@@ -44,7 +45,7 @@ const columns: Column<VolumeSet>[] = [
   { title: "Service", cell: v => <Owner id={v.serviceId} /> },
   { title: "State", cell: v => <State of={v.state} /> },
   { title: "Instance", cell: v => (v.index ?? v.copyOf) !== undefined && `#${v.index ?? v.copyOf}` },
-  { title: "Node", cell: v => <NodeLink id={v.agentId} name={v.host} /> },
+  { title: "Node", cell: v => <AgentLink id={v.agentId} host={v.host} /> },
   {
     title: "Volumes",
     cell: v => v.volumes.map(l => l.containerPath + (l.size ? ` (${megabytes(l.size)})` : "")).join(", "),
