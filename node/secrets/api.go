@@ -54,7 +54,7 @@ func (a itemAPI) handler(do func(r *http.Request, name string) (any, error)) fea
 			if r.Method != http.MethodGet {
 				return nil, fmt.Errorf("%w: %s needs a name", errMethod, r.Method)
 			}
-			list, err := a.list(r, "")
+			list, err := a.list(r)
 			if r.URL.Query().Get("embed") == "digest" {
 				a.addDigests(r, list.Items)
 			}
@@ -101,14 +101,14 @@ func (a itemAPI) authorizeChange(r *http.Request, change, name string) error {
 	return nil
 }
 
-// list returns the items that the caller may see. If only is not empty, it returns at most the item with that name.
-func (a itemAPI) list(r *http.Request, only string) (catalog.List, error) {
+// list returns the items that the caller may see.
+func (a itemAPI) list(r *http.Request) (catalog.List, error) {
 	out := catalog.List{Items: []catalog.Status{}, Locked: a.store.Locked()}
-	all, err := records(a.store.entries(), a.kind)
+	all, err := a.store.records(a.kind)
 	if err != nil || len(all) == 0 {
 		return out, err
 	}
-	uses, err := a.store.cfg.Consumers().SecretUses(r.Context(), nil)
+	uses, err := a.store.cfg.Consumers().SecretUses(r.Context(), nil, false)
 	if err != nil {
 		return out, err
 	}
@@ -119,7 +119,7 @@ func (a itemAPI) list(r *http.Request, only string) (catalog.List, error) {
 		}
 	}
 	for _, item := range all {
-		if (only == "" || item.Name == only) && a.acls.AuthorizeGroup(feature.Principal(r), item.Name) == nil {
+		if a.acls.AuthorizeGroup(feature.Principal(r), item.Name) == nil {
 			out.Items = append(out.Items, catalog.Status{Item: item.Item, UsedBy: append([]catalog.Consumer{}, usedBy[item.Name]...)})
 		}
 	}
@@ -145,14 +145,22 @@ func (a itemAPI) get(r *http.Request, name string) (any, error) {
 			return nil, err
 		}
 	}
-	list, err := a.list(r, name)
+	if a.acls.AuthorizeGroup(feature.Principal(r), name) != nil { // another group's item looks like a missing one
+		return nil, fmt.Errorf("%s %s %w", a.kind, name, ErrUnknown)
+	}
+	stored, err := a.store.record(a.kind, name)
 	if err != nil {
 		return nil, err
 	}
-	if len(list.Items) == 0 {
-		return nil, fmt.Errorf("%s %s %w", a.kind, name, ErrUnknown)
+	uses, err := a.store.usesOf(r.Context(), stored.Item, false)
+	if err != nil {
+		return nil, err
 	}
-	status := list.Items[0]
+	status := catalog.Status{Item: stored.Item, UsedBy: []catalog.Consumer{}}
+	for _, u := range uses {
+		status.UsedBy = append(status.UsedBy, u.Consumer)
+	}
+
 	if a.kind == catalog.Secret {
 		return status, nil
 	}

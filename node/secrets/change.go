@@ -71,7 +71,7 @@ func (s *Store) set(
 		uses = append(uses, catalog.Use{Versions: []int{old.Current}})
 	}
 	next.prune(uses)
-	if err := s.checkLimits(tx, old, next, r); err != nil {
+	if err := s.checkLimits(old, next, r); err != nil {
 		return catalog.SetResult{}, err
 	}
 	if result.Item = next.Item; dryRun {
@@ -85,7 +85,10 @@ func (s *Store) set(
 		next.Current = old.Current
 		next.Deferred = old.Deferred
 	}
-	if err := s.store(ctx, tx, next, r.Files, added); err != nil {
+	err = s.replace(old, next, func(deletions map[string][]byte) error {
+		return s.store(ctx, tx, deletions, next, r.Files, added)
+	})
+	if err != nil {
 		return catalog.SetResult{}, err
 	}
 	if isStaged {
@@ -93,7 +96,8 @@ func (s *Store) set(
 	}
 	s.cfg.Log.Info(string(kind)+" changed", "name", name, "version", next.Current, "scope", next.Scope.String())
 	// If this fails, the scheduler has stopped. The next one rolls the services when it starts.
-	if result.Warnings, err = s.cfg.Consumers().RestartOutdated(context.WithoutCancel(ctx)); err != nil {
+	result.Warnings, err = s.cfg.Consumers().RestartOutdated(context.WithoutCancel(ctx), &next.Item)
+	if err != nil {
 		result.Warnings = []string{"the services will be restarted when their scheduler is running again: " + err.Error()}
 	}
 	return result, nil
@@ -194,11 +198,7 @@ func cleanScope(scope catalog.Scope) (_ catalog.Scope, err error) {
 
 // usesOf returns the uses of an item. If changed is true, they also describe the effect of storing it.
 func (s *Store) usesOf(ctx context.Context, item catalog.Item, changed bool) ([]catalog.Use, error) {
-	var change *catalog.Item
-	if changed {
-		change = &item
-	}
-	uses, err := s.cfg.Consumers().SecretUses(ctx, change)
+	uses, err := s.cfg.Consumers().SecretUses(ctx, &item, changed)
 	return slices.DeleteFunc(uses, func(u catalog.Use) bool { return u.Kind != item.Kind || u.Name != item.Name }), err
 }
 
@@ -235,16 +235,15 @@ func (r *record) prune(uses []catalog.Use) {
 	r.Versions = kept
 }
 
-// store commits a record. Unless added is 0, it first stores content as the version with that number.
-func (s *Store) store(ctx context.Context, tx *transaction, r record, content catalog.Content, added int) error {
+// store commits a record with other writes. Unless added is 0, it first stores content as the version with that number.
+func (s *Store) store(
+	ctx context.Context, tx *transaction, writes map[string][]byte, r record, content catalog.Content, added int,
+) error {
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	writes, err := s.withGarbage(recordKey(r.Kind, r.Name), encoded)
-	if err != nil {
-		return err
-	}
+	writes[recordKey(r.Kind, r.Name)] = encoded
 	if added == 0 {
 		return commit(ctx, tx, writes)
 	}
@@ -270,33 +269,6 @@ func (s *Store) store(ctx context.Context, tx *transaction, r record, content ca
 	return commit(ctx, tx, writes)
 }
 
-// withGarbage returns the writes that replace a record and delete all versions to which no record refers.
-func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte, err error) {
-	entries := s.entries()
-	if entries[key] = value; value == nil {
-		delete(entries, key)
-	}
-	live := map[string]bool{recordsID: true}
-	for _, kind := range []catalog.Kind{catalog.Secret, catalog.Config} {
-		all, err := records(entries, kind)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range all {
-			for _, id := range r.IDs {
-				live[id] = true
-			}
-		}
-	}
-	writes = map[string][]byte{key: value}
-	for name := range entries {
-		if (strings.HasPrefix(name, versionKeys) || strings.HasPrefix(name, dataKeys)) && !live[strings.Split(name, "/")[1]] {
-			writes[name] = nil
-		}
-	}
-	return writes, nil
-}
-
 // Remove deletes an item with all its versions, unless a service, a job or the snapshot schedule uses it.
 func (s *Store) Remove(ctx context.Context, kind catalog.Kind, name string) error {
 	return s.table.Update(ctx, func(tx *transaction) error { return s.remove(ctx, tx, kind, name) })
@@ -316,10 +288,10 @@ func (s *Store) remove(ctx context.Context, tx *transaction, kind catalog.Kind, 
 	if err := s.checkUnused(ctx, r.Item); err != nil {
 		return err
 	}
-	writes, err := s.withGarbage(recordKey(kind, name), nil)
-	if err == nil {
-		err = commit(ctx, tx, writes)
-	}
+	err = s.replace(r, record{}, func(deletions map[string][]byte) error {
+		deletions[recordKey(kind, name)] = nil
+		return commit(ctx, tx, deletions)
+	})
 	if err == nil {
 		s.cfg.Log.Info(string(kind)+" removed", "name", name)
 	}

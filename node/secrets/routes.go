@@ -73,9 +73,11 @@ func (s *Store) checkRoutes(next record, r catalog.SetRequest, uses []catalog.Us
 	return nil
 }
 
-// ChangesSecret reports whether an operation may have changed the current value of a secret, or made it readable.
-func ChangesSecret(op *registry.Op) bool {
+// ChangesSecret reports whether an operation may have changed the current value of a secret whose clean name matches,
+// or made it readable.
+func ChangesSecret(op *registry.Op, matches func(name string) bool) bool {
 	return ChangesKeyring(op) || slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool {
-		return e.GetStore() == StoreName && strings.HasPrefix(e.GetKey(), recordKey(catalog.Secret, "/"))
+		name, isSecret := strings.CutPrefix(e.GetKey(), recordKey(catalog.Secret, "/"))
+		return e.GetStore() == StoreName && isSecret && matches("/"+name)
 	})
 }

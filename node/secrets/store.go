@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"muster/node/feature"
@@ -60,12 +59,12 @@ type members interface {
 
 // Consumers is the view of the service and job schedulers that a Store needs.
 type Consumers interface {
-	// SecretUses returns the uses of all items. If change is not nil, it also reports how each use would be affected if
-	// change replaced the item with the same kind and name.
-	SecretUses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error)
-	// RestartOutdated restarts the services that use outdated versions. It returns a warning for each one that cannot
-	// be restarted.
-	RestartOutdated(ctx context.Context) ([]string, error)
+	// SecretUses returns the uses of one item, or of all items if it is nil. The result may include uses of others. With
+	// isChange, it also reports how each use would be affected if item replaced the stored one.
+	SecretUses(ctx context.Context, item *catalog.Item, isChange bool) ([]catalog.Use, error)
+	// RestartOutdated restarts the services that use an outdated version of an item. It returns a warning for each one
+	// that cannot be restarted.
+	RestartOutdated(ctx context.Context, item *catalog.Item) ([]string, error)
 	// IsBuiltIn reports whether a framework is one of the two schedulers.
 	IsBuiltIn(frameworkID string) bool
 }
@@ -77,6 +76,9 @@ type Store struct {
 	table    *feature.Table[[]byte] // serializes changes; readers and the schedulers never wait for it
 	key      atomic.Pointer[key]    // the cluster key that was last used
 	removing atomic.Pointer[string] // the key of a record that Lookup must not return
+
+	usage   usageIndex
+	sweptIn *feature.Term // the term in which the store is known to have no orphans; guarded by the table's lock
 }
 
 // transaction is one change of the Store.
@@ -115,12 +117,11 @@ func (s *Store) record(kind catalog.Kind, name string) (r record, err error) {
 	return r, nil
 }
 
-// records decodes the records of one kind among the entries, sorted by name.
-func records(entries map[string][]byte, kind catalog.Kind) (out []record, err error) {
+// records decodes the records of one kind, sorted by name.
+func (s *Store) records(kind catalog.Kind) (out []record, err error) {
+	var entries map[string][]byte
+	s.cfg.Terms.Read(func(state *registry.State) { entries = state.EntriesWithPrefix(StoreName, recordKey(kind, "/")) })
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
-		if !strings.HasPrefix(key, recordKey(kind, "/")) {
-			continue
-		}
 		var r record
 		if err := json.Unmarshal(entries[key], &r); err != nil {
 			return nil, fmt.Errorf("read %s: %w", key, err)
@@ -165,19 +166,22 @@ func (s *Store) content(id string) (c catalog.Content, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var sealed []byte
-	for n := 0; ; n++ {
-		part := s.entry(dataKey(id, n))
-		if part == nil {
-			break
-		}
-		sealed = append(sealed, part...)
-	}
-	plain, err := k.decrypt(id, sealed)
+	plain, err := k.decrypt(id, slices.Concat(s.parts(id)...))
 	if err != nil {
 		return nil, fmt.Errorf("decrypt: %w", err)
 	}
 	return decodeContent(plain)
+}
+
+// parts returns the encrypted content of the version with the given ID.
+func (s *Store) parts(id string) (all [][]byte) {
+	for {
+		part := s.entry(dataKey(id, len(all)))
+		if part == nil {
+			return all
+		}
+		all = append(all, part)
+	}
 }
 
 func dataKey(id string, part int) string { return fmt.Sprintf("%s%s/%d", dataKeys, id, part) }

@@ -81,11 +81,11 @@ func (c *cluster) unwrapAt(_ context.Context, peer string, wrapped []byte) ([]by
 
 func (*cluster) IsBuiltIn(string) bool { return false }
 
-func (c *cluster) SecretUses(context.Context, *catalog.Item) ([]catalog.Use, error) {
+func (c *cluster) SecretUses(context.Context, *catalog.Item, bool) ([]catalog.Use, error) {
 	return slices.Clone(c.uses), nil
 }
 
-func (c *cluster) RestartOutdated(context.Context) ([]string, error) {
+func (c *cluster) RestartOutdated(context.Context, *catalog.Item) ([]string, error) {
 	c.rolls++
 	return nil, nil
 }

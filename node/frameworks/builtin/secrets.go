@@ -9,16 +9,20 @@ import (
 	"muster/node/secrets/catalog"
 )
 
-// SecretUses returns the services and jobs that refer to secrets and configs.
-func (b *Schedulers) SecretUses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error) {
+// SecretUses implements secrets.Consumers.
+func (b *Schedulers) SecretUses(ctx context.Context, item *catalog.Item, isChange bool) ([]catalog.Use, error) {
+	var change *catalog.Item
+	if isChange {
+		change = item
+	}
 	var ofServices, ofJobs []catalog.Use
 	err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		ofServices = s.SecretUses(change)
+		ofServices = s.SecretUses(item, change)
 		return nil
 	})
 	if err == nil {
 		err = b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
-			ofJobs = s.SecretUses(change)
+			ofJobs = s.SecretUses(item, change)
 			return nil
 		})
 	}
@@ -32,11 +36,11 @@ func (b *Schedulers) SecretUses(ctx context.Context, change *catalog.Item) ([]ca
 	return uses, nil
 }
 
-// RestartOutdated updates the services whose secrets or configs have changed, and returns warnings.
-func (b *Schedulers) RestartOutdated(ctx context.Context) ([]string, error) {
+// RestartOutdated updates the services that use an outdated version of an item, and returns warnings.
+func (b *Schedulers) RestartOutdated(ctx context.Context, item *catalog.Item) ([]string, error) {
 	var warnings []string
 	err := b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		warnings = s.RollSecrets(now)
+		warnings = s.RollUsersOf(now, item)
 		return nil
 	})
 	if err != nil {

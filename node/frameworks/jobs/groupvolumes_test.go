@@ -18,7 +18,7 @@ func newBackedUpJobWorld(t *testing.T) *world {
 }
 
 func TestJobUsesTheSecretsOfItsBackups(t *testing.T) {
-	uses := newBackedUpJobWorld(t).s.SecretUses(nil)
+	uses := newBackedUpJobWorld(t).s.SecretUses(nil, nil)
 	if len(uses) != 2 || uses[0].Job != "shop.report" || uses[0].Kind != catalog.Secret || uses[1].Name != "/shop/key" {
 		t.Errorf("got %+v, want both secrets", uses)
 	}

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"maps"
 	"slices"
 
 	"muster/node/frameworks/definition"
@@ -49,9 +48,18 @@ func (s *Scheduler) AssumeSecret(r catalog.Reference) (restore func()) {
 	return func() { s.policy = actual }
 }
 
-// SecretUses returns the uses of secrets and configs by jobs. If change is not nil, they include its effect.
-func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
-	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
+// SecretUses returns the uses of secrets and configs by the jobs that may use an item, or by all jobs if it is nil. If
+// change is not nil, they include its effect.
+func (s *Scheduler) SecretUses(item, change *catalog.Item) (uses []catalog.Use) {
+	var ids []string
+	for id, j := range s.jobs {
+		if item == nil || j.mayUse(item) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+
+	for _, id := range ids {
 		j := s.jobs[id]
 		var earlier []*definition.App
 		for _, r := range sortedRuns(j.active) {
@@ -65,4 +73,14 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 		uses = placement.AddBackupUses(uses, j.consumer(), change, j.Run.Backup)
 	}
 	return uses
+}
+
+func (j *job) mayUse(item *catalog.Item) bool {
+	uses := func(t *template) bool { return t != nil && placement.MayUse(t.potentialApp(), item) }
+	for _, r := range j.active {
+		if r.template != j.template && uses(r.template) {
+			return true
+		}
+	}
+	return uses(j.template) || placement.BackupUses(j.Run.Backup, item)
 }

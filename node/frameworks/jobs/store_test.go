@@ -93,7 +93,7 @@ func TestInputsOfAQuarantinedJobStayProtected(t *testing.T) {
 	if got := w.s.Templates(true)["a"]; len(got) != 1 || got[0].Image() != "shop/tool" {
 		t.Errorf("got the definitions %v, want the one with the image", got)
 	}
-	if got := w.s.SecretUses(&key); len(got) != 1 || got[0].Name != key.Name {
+	if got := w.s.SecretUses(&key, &key); len(got) != 1 || got[0].Name != key.Name {
 		t.Errorf("got the uses %+v, want that of %s", got, key.Name)
 	}
 }

@@ -89,7 +89,7 @@ func TestRouteUsesItsSecretsWithoutRestarts(t *testing.T) {
 
 	narrowed, _ := w.cluster.Secrets(catalog.Secret, "/shop/tls")
 	narrowed.Scope = catalog.Scope{Group: "/blog"}
-	uses := w.s.SecretUses(&narrowed)
+	uses := w.s.SecretUses(&narrowed, &narrowed)
 	if len(uses) != 2 || uses[1].Name != "/shop/users" || uses[1].Broken != "" {
 		t.Fatalf("got %+v", uses)
 	}

@@ -66,9 +66,30 @@ func (s *Scheduler) AssumeSecrets(items ...catalog.Reference) (restore func()) {
 	return func() { s.policy = actual }
 }
 
-// SecretUses returns the uses of secrets and configs by services. If change is not nil, they include its effect.
-func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
-	for _, id := range slices.Sorted(maps.Keys(s.services)) {
+// possibleUsers returns the sorted IDs of the services that may use an item, or of all services if it is nil.
+func (s *Scheduler) possibleUsers(item *catalog.Item) (ids []string) {
+	for id, sv := range s.services {
+		if item == nil || sv.mayUse(item) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (sv *Service) mayUse(item *catalog.Item) bool {
+	definitions := []*definition.App{sv.App, sv.Active, sv.rollbackTarget()}
+	if slices.ContainsFunc(definitions, func(a *definition.App) bool { return placement.MayUse(a, item) }) {
+		return true
+	}
+	// Instances can have definitions and items of their own; see earlierDefinitions and nodeValues.
+	return sv.isService() && (sv.App.UpdatesInWaves() || len(sv.App.NodeLabels)+len(sv.nodeValues()) > 0)
+}
+
+// SecretUses returns the uses of secrets and configs by the services that may use an item, or by all services if it is
+// nil. If change is not nil, they include its effect.
+func (s *Scheduler) SecretUses(item, change *catalog.Item) (uses []catalog.Use) {
+	for _, id := range s.possibleUsers(item) {
 		if sv := s.services[id]; sv.isService() {
 			shared := s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.earlierDefinitions()...)
 			shared = s.policy.AddRouteUses(shared, consumerOf(sv.App), change, sv.App, sv.Active, sv.rollbackTarget())
@@ -100,8 +121,13 @@ func (sv *Service) earlierUses(change *catalog.Item) (uses []catalog.Use) {
 // warning for each service that cannot be updated.
 func (s *Scheduler) RollSecrets(now time.Time) (warnings []string) {
 	s.secretsRolled = true
+	return s.RollUsersOf(now, nil)
+}
+
+// RollUsersOf is RollSecrets for the services that may use an item, or for all services if it is nil.
+func (s *Scheduler) RollUsersOf(now time.Time, item *catalog.Item) (warnings []string) {
 	c := Change{}
-	for _, id := range slices.Sorted(maps.Keys(s.services)) {
+	for _, id := range s.possibleUsers(item) {
 		a := s.App(id)
 		if a == nil {
 			continue

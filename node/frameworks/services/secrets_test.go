@@ -144,14 +144,30 @@ func TestDefinitionThatRollbackWouldRestoreStaysProtected(t *testing.T) {
 	if _, err := w.s.Apply(w.now, changeOf(t, `{"id":"/shop/web","cmd":"x","user":"nobody"}`), true); err != nil {
 		t.Fatal(err)
 	}
-	uses := w.s.SecretUses(new(w.cluster.Secrets.NextVersion(catalog.Secret, "/shop/pw")))
+	next := w.cluster.Secrets.NextVersion(catalog.Secret, "/shop/pw")
+	uses := w.s.SecretUses(&next, &next)
 	if len(uses) != 1 || uses[0].Confined("/shop") || uses[0].Changes {
 		t.Errorf("got %+v, want one use that is not confined and restarts nothing", uses)
 	}
-	if uses := w.s.SecretUses(nil); len(uses) > 0 {
+	if uses := w.s.SecretUses(nil, nil); len(uses) > 0 {
 		t.Errorf("the secret cannot be removed: %+v", uses)
 	}
 	if !slices.Contains(w.s.Definitions(true), privileged) {
 		t.Error("the replaced definition is not listed, so its images are not protected")
 	}
+}
+
+func TestChangeOfOneSecretDoesNotResolveOtherServices(t *testing.T) {
+	w := newShop(t)
+	w.setSecret("/shop/other", false)
+	other := w.cluster.Secrets.NextVersion(catalog.Secret, "/shop/other")
+	w.setSecret("/shop/pw", false)
+	if uses := w.s.SecretUses(&other, &other); len(uses) > 0 {
+		t.Errorf("got the uses %+v", uses)
+	}
+	w.s.RollUsersOf(w.now, &other)
+	w.wantSecretVersion("/shop/web", 1)
+
+	w.s.RollUsersOf(w.now, &catalog.Item{Kind: catalog.Secret, Name: "/shop/pw"})
+	w.wantSecretVersion("/shop/web", 2)
 }

@@ -156,7 +156,7 @@ func TestSecretOfAHeldVersionCountsAsUsed(t *testing.T) {
 	w.expect("2111", `change /retail/till force :: {"cmd":"2","env":{"KEY":{"secret":"key"}},`+
 		`"secrets":{"key":{"source":"/retail/key-a"}}}`)
 	w.expect("2111", "pause "+tillID, `change /retail/till force :: {"cmd":"3","env":{},"secrets":{}}`)
-	if uses := w.s.SecretUses(nil); len(uses) != 1 {
+	if uses := w.s.SecretUses(nil, nil); len(uses) != 1 {
 		t.Errorf("got %+v, want the secret of the version on a", uses)
 	}
 }
@@ -278,7 +278,7 @@ func TestPerNodeSecretsCountAsUsed(t *testing.T) {
 	for shop, running := range map[string]bool{"a": true, "future": false} {
 		item := w.nextSecret(shop)
 		item.Scope.Group = "/bank"
-		uses := slices.DeleteFunc(w.s.SecretUses(&item), func(u catalog.Use) bool { return u.Name != item.Name })
+		uses := slices.DeleteFunc(w.s.SecretUses(&item, &item), func(u catalog.Use) bool { return u.Name != item.Name })
 		if len(uses) != 1 || uses[0].Changes != running || (uses[0].Broken != "") != running ||
 			slices.Contains(uses[0].Versions, 1) != running {
 			t.Fatalf("%v: got %+v", item, uses)

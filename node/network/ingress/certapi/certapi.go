@@ -44,7 +44,7 @@ type server struct {
 	terms     *feature.Terms
 	nodes     *directory.Directory
 	ca        CA
-	secrets   SecretStore
+	secrets   *watchedSecrets
 	store     *certs.Store
 	domains   *feature.Table[[]string] // of the ingress CA, sorted
 	revisions revisions
@@ -52,7 +52,7 @@ type server struct {
 
 // New returns the feature that serves the ingress nodes, and the API of the ingress CA.
 func New(terms *feature.Terms, nodes *directory.Directory, ca CA, secrets SecretStore) feature.Feature {
-	s := &server{terms: terms, nodes: nodes, ca: ca, secrets: secrets}
+	s := &server{terms: terms, nodes: nodes, ca: ca, secrets: &watchedSecrets{store: secrets}}
 	s.store = certs.NewStore(terms, s.readCluster)
 	s.domains = feature.NewTable[[]string](terms, domainsStore)
 	return s

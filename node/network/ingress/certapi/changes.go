@@ -79,7 +79,7 @@ func (s *server) Lead(t *feature.Term) {
 	s.revisions.advance()
 	t.OnCommit(func(op *registry.Op) {
 		isDomains := func(e *registry.Entry) bool { return e.GetStore() == domainsStore }
-		if secrets.ChangesSecret(op) || slices.ContainsFunc(op.UpdatedEntries(), isDomains) {
+		if secrets.ChangesSecret(op, s.secrets.wasRead) || slices.ContainsFunc(op.UpdatedEntries(), isDomains) {
 			s.revisions.advance()
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/node/frameworks/services"
 	"muster/node/netmap/route"
@@ -19,6 +20,23 @@ type SecretStore interface {
 	// ValueForAdmin returns the current value, whatever its scope. The service scheduler has checked the scope, and the
 	// store rejects a change of the scope that would exclude a route's service.
 	ValueForAdmin(name string) ([]byte, error)
+}
+
+// watchedSecrets is a SecretStore that records the names that it was asked for. A change of any other secret cannot
+// make the data of an ingress node outdated, so it need not wake them.
+type watchedSecrets struct {
+	store SecretStore
+	names sync.Map // the set of names, without their leading slashes
+}
+
+func (w *watchedSecrets) ValueForAdmin(name string) ([]byte, error) {
+	w.names.Store(strings.TrimPrefix(name, "/"), true) // first, so that a concurrent change is either read or announced
+	return w.store.ValueForAdmin(name)
+}
+
+func (w *watchedSecrets) wasRead(name string) bool {
+	_, found := w.names.Load(strings.TrimPrefix(name, "/"))
+	return found
 }
 
 // readSecrets adds the current values of the secrets that the services' routes name.
