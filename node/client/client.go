@@ -75,6 +75,10 @@ type Client struct {
 	grep       string            // see WithOutputFilter
 }
 
+// ReusedConnections is the number of idle connections that a Client keeps to one node. Up to this many concurrent
+// requests need no further handshakes.
+const ReusedConnections = 32
+
 const (
 	maxRedirects = 10
 	maxText      = 4 << 10 // maximum length of an error message, in bytes
@@ -103,7 +107,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Transport = &http.Transport{
 			DialContext:         dial.dialPlain,
 			DialTLSContext:      dial.dialTLS,
-			MaxIdleConnsPerHost: 2 * ackWorkers, // the acknowledgements, and as many other calls
+			MaxIdleConnsPerHost: ReusedConnections,
 			IdleConnTimeout:     time.Minute,
 		}
 	}

@@ -64,12 +64,15 @@ func clientConfig(c *cobra.Command, address string, saved contexts.Context) clie
 	} else {
 		cfg.Token = strings.TrimSpace(cmp.Or(os.Getenv("MUSTER_TOKEN"), saved.Token))
 	}
-	var warned sync.Map // a dry run gets the same warnings as the change that follows it
+	var warned sync.Map     // a dry run gets the same warnings as the change that follows it
+	var printing sync.Mutex // requests may be concurrent
 	cfg.OnWarning = func(text string) {
 		if _, repeated := warned.LoadOrStore(text, true); repeated {
 			return
 		}
 		if !strings.HasPrefix(text, "ignored unknown field") || !reportsUnknownFields(c) {
+			printing.Lock()
+			defer printing.Unlock()
 			output.Notef(c, "muster: warning: %s", text)
 		}
 	}

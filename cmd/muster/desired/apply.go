@@ -70,27 +70,10 @@ func (s *session) execute(kinds []kind, p *plan) error {
 		if len(removals) > 0 && unfinished {
 			return errors.New("nothing was pruned, because a deployment has not finished: apply again afterward")
 		}
-		if err := inDependencyOrder(removals, func(c change) error { return k.remove(c.object) }); err != nil {
+		err := inDependencyOrder(removals, k.limit(), func(c change) error { return k.remove(c.object) })
+		if err != nil {
 			return fmt.Errorf("prune %w", err)
 		}
 	}
 	return nil
-}
-
-// inDependencyOrder calls do for each change, and retries the failed ones as long as others succeed. The cluster
-// rejects a change that comes too early.
-func inDependencyOrder(changes []change, do func(change) error) error {
-	for {
-		var failed []change
-		var errs []error
-		for _, c := range changes {
-			if err := do(c); err != nil {
-				failed, errs = append(failed, c), append(errs, fmt.Errorf("%v: %w", c, describe(err)))
-			}
-		}
-		if len(failed) == len(changes) {
-			return errors.Join(errs...)
-		}
-		changes = failed
-	}
 }

@@ -49,6 +49,8 @@ and Kubernetes clusters.`
 
 // showPlan compares the directory with the cluster, and prints the result.
 func (s *session) showPlan(kinds []kind, prune bool) (*plan, error) {
+	stopPrefetching := s.prefetchLists()
+	defer stopPrefetching()
 	home, err := cli.Home(s.cmd.Context(), s.nodes)
 	if err != nil {
 		return nil, err

@@ -2,8 +2,13 @@ package desired
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"path"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
 
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
@@ -12,9 +17,15 @@ import (
 	"muster/offers/tenant"
 )
 
+var configListPath = catalog.Config.Path() + "?embed=digest"
+
 type configStore struct {
 	*session
 	listed map[string]catalog.Status
+
+	// transfers limits the bytes in flight to those of one large config, for the leader's memory and for slow links.
+	transfers *semaphore.Weighted
+	mu        sync.Mutex // guards session.assumed and session.attachments
 }
 
 func (s *session) configKind() kind {
@@ -25,13 +36,16 @@ func (s *session) configKind() kind {
 				fields["name"] = s.home.Path(name)
 			}
 		},
-		store: &configStore{s, map[string]catalog.Status{}},
+		store: &configStore{
+			session: s, listed: map[string]catalog.Status{}, transfers: semaphore.NewWeighted(catalog.MaxConfigSize),
+		},
+		isConcurrent: true,
 	}
 }
 
 func (s *configStore) list() (all []object, err error) {
 	var list catalog.List
-	err = s.get(catalog.Config.Path()+"?embed=digest", &list)
+	err = s.get(configListPath, &list)
 	apps, appsErr := s.listApps()
 	jobs, jobsErr := s.listJobs()
 	// Only the labels in a config's own project count, because a deployer of any group can set labels.
@@ -62,7 +76,8 @@ func (s *configStore) list() (all []object, err error) {
 }
 
 func (s *configStore) fetch(name string) (status catalog.Status, err error) {
-	err = s.get(catalog.Config.Path()+name, &status)
+	current, _ := s.listed[name].Version(s.listed[name].Current)
+	err = s.transfer(current.Size, func() error { return s.get(catalog.Config.Path()+name, &status) })
 	return status, err
 }
 
@@ -71,13 +86,19 @@ func (s *configStore) export(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return formatYAML(newConfigFile(name, status.Scope, status.Files, s.attachments))
 }
 
 // matches leaves the comparison to plan, which reads the files that a definition refers to.
 func (s *configStore) matches(declaration, object) (bool, error) { return false, nil }
 
-func (s *configStore) plan(defs []declaration) ([]change, error) { return planEach(defs, s.compare) }
+func (s *configStore) plan(defs []declaration) ([]change, error) {
+	changes, err := planEach(defs, concurrent, s.compare)
+	slices.Sort(s.assumed)
+	return changes, err
+}
 
 func (s *configStore) compare(def declaration) (c change, err error) {
 	var file configFile
@@ -99,22 +120,48 @@ func (s *configStore) compare(def declaration) (c change, err error) {
 		c.Before = newConfigFile(def.id, old.Scope, old.Files, nil)
 	}
 	request := catalog.SetRequest{Files: content, Scope: file.Scope}
-	result, err := secretclient.Set(s.cmd.Context(), s.nodes, catalog.Config, def.id, request, true)
+	result, err := s.set(def.id, request, true)
 	c.After, c.request = newConfigFile(def.id, result.Scope, content, nil), request
 	if old, existed := c.Before.(configFile); !existed || *old.Scope != result.Scope {
+		s.mu.Lock()
 		s.assumed = append(s.assumed, "config:"+def.id)
+		s.mu.Unlock()
 	}
 	return c, err
 }
 
-func (s *configStore) apply(changes []change) error {
-	return inDependencyOrder(changes, func(c change) error {
-		result, err := secretclient.Set(s.cmd.Context(), s.nodes, catalog.Config, c.ID, c.request.(catalog.SetRequest), false)
-		for _, warning := range result.Warnings {
-			output.Notef(s.cmd, "muster: warning: %s", warning)
-		}
+// transfer makes a request that carries size bytes of content, once the other transfers leave space for it.
+func (s *configStore) transfer(size int, request func() error) error {
+	weight := int64(min(max(size, 0), catalog.MaxConfigSize))
+	if s.transfers.Acquire(s.cmd.Context(), weight) != nil {
+		return context.Cause(s.cmd.Context())
+	}
+	defer s.transfers.Release(weight)
+	return request()
+}
+
+func (s *configStore) set(name string, r catalog.SetRequest, dryRun bool) (result catalog.SetResult, err error) {
+	err = s.transfer(r.Files.Size(), func() (err error) {
+		result, err = secretclient.Set(s.cmd.Context(), s.nodes, catalog.Config, name, r, dryRun)
 		return err
 	})
+	return result, err
+}
+
+func (s *configStore) apply(changes []change) error {
+	var warnings sync.Map // by name
+	err := inDependencyOrder(changes, concurrent, func(c change) error {
+		result, err := s.set(c.ID, c.request.(catalog.SetRequest), false)
+		warnings.Store(c.ID, result.Warnings)
+		return err
+	})
+	for _, c := range changes {
+		list, _ := warnings.Load(c.ID) // every change has been tried
+		for _, warning := range list.([]string) {
+			output.Notef(s.cmd, "muster: warning: %s", warning)
+		}
+	}
+	return err
 }
 
 func (s *configStore) remove(o object) error {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -58,9 +59,12 @@ func prune(t *testing.T, files tree, flags ...string) (writes []string, err erro
 
 // run runs a command, and returns its requests for changes. Every update fails.
 func run(t *testing.T, responses map[string]string, args ...string) (writes []string, err error) {
+	var mu sync.Mutex
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch q := r.URL.Query(); {
 		case r.Method == http.MethodDelete:
+			mu.Lock()
+			defer mu.Unlock()
 			writes = append(writes, r.URL.Path+q.Get("id")+q.Get("expectVersion"))
 			io.WriteString(w, "{}")
 		case q.Has("dryRun"):

@@ -2,6 +2,7 @@ package desired
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -85,19 +86,22 @@ func (k kind) exportAll() (texts map[string][]string, n int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	texts = map[string][]string{}
-	for _, o := range objects {
-		if o.owner != "" {
-			continue
-		}
-		text, err := k.export(o.id)
-		if err != nil {
-			return nil, 0, err
-		}
-		name := fileName(o.id)
-		texts[name], n = append(texts[name], text), n+1
+	objects = slices.DeleteFunc(objects, func(o object) bool { return o.owner != "" })
+	exported, errs := make([]string, len(objects)), make([]error, len(objects))
+	concurrent.forEach(len(objects), func(i int) bool {
+		exported[i], errs[i] = k.export(objects[i].id)
+		return errs[i] == nil
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return nil, 0, err
 	}
-	return texts, n, nil
+
+	texts = map[string][]string{}
+	for i, o := range objects {
+		name := fileName(o.id)
+		texts[name] = append(texts[name], exported[i])
+	}
+	return texts, len(objects), nil
 }
 
 var (

@@ -1,14 +1,17 @@
 package desired
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
 	"path"
 	"reflect"
 	"slices"
+	"sync"
 
 	"muster/cmd/muster/deffile"
 	"muster/node/frameworks/definition"
@@ -18,7 +21,10 @@ import (
 	"muster/offers/tenant"
 )
 
-const scheduledJobsPath = "/v0/scheduled-jobs"
+const (
+	scheduledJobsPath = "/v0/scheduled-jobs"
+	jobListPath       = "/v1/jobs?embed=activeRuns"
+)
 
 var jobSchema = document.SchemaOf(jobs.FileSchema.ExpectsString, jobs.FileSchema.UnknownFields)
 
@@ -30,7 +36,7 @@ type jobStore struct {
 func (s *session) jobKind() kind {
 	return kind{
 		noun: "job", dir: "jobs", schema: jobSchema, idField: "id", store: jobStore{s, map[string]json.RawMessage{}},
-		expand: func(fields map[string]any) { s.home.ExpandJob(fields) },
+		expand: func(fields map[string]any) { s.home.ExpandJob(fields) }, isConcurrent: true,
 	}
 }
 
@@ -50,7 +56,7 @@ func (j *listedJob) UnmarshalJSON(text []byte) error {
 
 func (s *session) listJobs() (_ []listedJob, err error) {
 	if s.jobs == nil {
-		err = s.get("/v1/jobs?embed=activeRuns", &s.jobs)
+		err = s.get(jobListPath, &s.jobs)
 	}
 	return s.jobs, err
 }
@@ -79,36 +85,76 @@ func (s jobStore) matches(def declaration, o object) (bool, error) {
 }
 
 func (s jobStore) plan(defs []declaration) ([]change, error) {
-	isNew := func(dependency any) bool {
-		fields, _ := dependency.(map[string]any)
-		return slices.ContainsFunc(defs, func(def declaration) bool { return def.id == fields["id"] && s.listed[def.id] == nil })
+	isNew := map[string]bool{}
+	for _, def := range defs {
+		isNew[def.id] = s.listed[def.id] == nil
 	}
-	defaultsToBridge := map[string]bool{} // by group; one dry run shows that for all of its jobs
-	return planEach(defs, func(def declaration) (change, error) {
-		group := path.Dir(tenant.PathOfJob(def.id))
+
+	// One dry run shows for all jobs of a group whether their default network is the bridge.
+	probeOfGroup, probeOfJob := map[string]*bridgeProbe{}, map[string]*bridgeProbe{}
+	for _, def := range defs {
 		omitsOnlyBridge, err := s.omitsOnlyBridge(def)
-		if err != nil || omitsOnlyBridge && defaultsToBridge[group] {
-			return change{}, err
-		}
-		// The leader would reject dependencies on the jobs that this plan creates.
-		dependencies, _ := def.Fields["dependencies"].([]any)
-		checked, postponed := maps.Clone(def.Fields), slices.ContainsFunc(dependencies, isNew)
-		if postponed {
-			checked["dependencies"] = slices.DeleteFunc(slices.Clone(dependencies), isNew)
-		}
-		c, err := s.dryRun(def.id, checked)
-		if omitsOnlyBridge {
-			defaultsToBridge[group] = reflect.DeepEqual(c.Before, c.After)
-		}
-		if after, ok := c.After.(map[string]any); ok && postponed {
-			after["dependencies"] = dependencies
-		}
-		c.request = def.Fields
 		if err != nil {
-			return c, err
+			return nil, fmt.Errorf("%s: %w", def.Position(), err)
 		}
-		return c, deffile.Check(s.cmd.Context(), s.nodes, def.Fields)
+		if !omitsOnlyBridge {
+			continue
+		}
+		group := path.Dir(tenant.PathOfJob(def.id))
+		if probeOfGroup[group] == nil {
+			compare := sync.OnceValues(func() (change, error) { return s.compare(def, isNew) })
+			probeOfGroup[group] = &bridgeProbe{job: def.id, compare: compare}
+		}
+		probeOfJob[def.id] = probeOfGroup[group]
+	}
+
+	return planEach(defs, concurrent, func(def declaration) (change, error) {
+		if probe := probeOfJob[def.id]; probe != nil {
+			c, err := probe.compare()
+			if probe.job == def.id {
+				return c, err
+			}
+			if reflect.DeepEqual(c.Before, c.After) {
+				return change{}, nil
+			}
+		}
+		return s.compare(def, isNew)
 	})
+}
+
+// bridgeProbe is the dry run of the first job in a group for which omitsOnlyBridge is true.
+type bridgeProbe struct {
+	job     string
+	compare func() (change, error) // makes its request only once
+}
+
+// compare validates a definition, and returns its change. isNew holds the IDs of the jobs that the plan creates.
+func (s jobStore) compare(def declaration, isNew map[string]bool) (change, error) {
+	idOf := func(dependency any) string {
+		id, _ := fieldOf(dependency, "id").(string)
+		return id
+	}
+	isCreated := func(dependency any) bool { return isNew[idOf(dependency)] }
+
+	// The leader would reject dependencies on the jobs that this plan creates.
+	dependencies, _ := def.Fields["dependencies"].([]any)
+	checked, postponed := maps.Clone(def.Fields), slices.ContainsFunc(dependencies, isCreated)
+	if postponed {
+		checked["dependencies"] = slices.DeleteFunc(slices.Clone(dependencies), isCreated)
+	}
+	c, err := s.dryRun(def.id, checked)
+	if err != nil {
+		return c, err
+	}
+	if after, ok := c.After.(map[string]any); ok && postponed {
+		after["dependencies"] = dependencies
+	}
+
+	c.request = def.Fields
+	for _, d := range dependencies {
+		c.waitsFor = append(c.waitsFor, "job "+idOf(d))
+	}
+	return c, deffile.Check(s.cmd.Context(), s.nodes, def.Fields)
 }
 
 // omitsOnlyBridge reports whether a definition names no network, and would match its job if it named the bridge.
@@ -126,7 +172,16 @@ func (s jobStore) omitsOnlyBridge(def declaration) (bool, error) {
 func (s jobStore) dryRun(id string, fields map[string]any) (change, error) {
 	type texts struct{ BeforeText, AfterText string }
 	var r struct{ Changes []texts }
-	if err := s.send(http.MethodPost, scheduledJobsPath+"/plan", url.Values{"assume": s.assumed}, fields, &r); err != nil {
+	body, err := json.Marshal(fields)
+	if err != nil {
+		return change{}, err
+	}
+	// A config can matter only if the definition has the last part of its name. Others only enlarge the request.
+	assumed := slices.DeleteFunc(slices.Clone(s.assumed), func(config string) bool {
+		return !bytes.Contains(body, []byte(path.Base(config)))
+	})
+	err = s.send(http.MethodPost, scheduledJobsPath+"/plan", url.Values{"assume": assumed}, json.RawMessage(body), &r)
+	if err != nil {
 		return change{}, err
 	}
 	if len(r.Changes) == 0 {
@@ -142,7 +197,7 @@ func (s jobStore) dryRun(id string, fields map[string]any) (change, error) {
 }
 
 func (s jobStore) apply(changes []change) error {
-	return inDependencyOrder(changes, func(c change) error {
+	return inDependencyOrder(changes, concurrent, func(c change) error {
 		if c.Action == create {
 			return s.send(http.MethodPost, scheduledJobsPath, nil, c.request, nil)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,6 +43,8 @@ type session struct {
 	// Several kinds need these lists, so they are read once. They are nil until then.
 	apps []listedApp
 	jobs []listedJob
+
+	prefetched sync.Map // a *prefetchedList by path
 }
 
 // kind describes one type of object, and the subdirectory that defines such objects.
@@ -52,12 +55,21 @@ type kind struct {
 	rooted    bool                        // IDs begin with a slash, which files may omit
 	expand    func(fields map[string]any) // replaces the short names in a definition; may be nil
 	store
+
+	isConcurrent bool // several objects may be removed at a time, and the store is safe for that
+}
+
+func (k kind) limit() concurrency {
+	if k.isConcurrent {
+		return concurrent
+	}
+	return sequential
 }
 
 // store is the cluster's API for one kind.
 type store interface {
 	list() ([]object, error)
-	// export returns the definition of an object from list, as YAML.
+	// export returns the definition of an object from list, as YAML. It is safe for concurrent use.
 	export(id string) (string, error)
 	// matches reports, without a request, whether a definition is known to leave an object from list unchanged. It then
 	// needs no validation, which would fail if the cluster's policy has become stricter since the object was created.
@@ -144,10 +156,6 @@ func parseYAML(schema deffile.Schema, text string) (any, error) {
 		return nil, err
 	}
 	return list[0].Fields, nil
-}
-
-func (s *session) get(path string, response any) error {
-	return s.nodes.GetJSON(s.cmd.Context(), path, response)
 }
 
 func (s *session) send(method, path string, query url.Values, body, response any) error {

@@ -97,7 +97,7 @@ func (nodeStore) matches(declaration, object) (bool, error) { return false, nil 
 
 func (s nodeStore) plan(defs []declaration) ([]change, error) {
 	var absent []string
-	changes, err := planEach(defs, func(def declaration) (change, error) {
+	changes, err := planEach(defs, sequential, func(def declaration) (change, error) {
 		var file nodeFile
 		if err := def.decode(&file); err != nil {
 			return change{}, err
@@ -135,7 +135,7 @@ func assignmentOf(m reachapi.Member, file nodeFile) reachapi.Assignment {
 
 // apply sets pools and labels. It leaves the rest to removeLabels.
 func (s nodeStore) apply(changes []change) error {
-	return inDependencyOrder(changes, func(c change) error {
+	return inDependencyOrder(changes, sequential, func(c change) error {
 		a := c.request.(reachapi.Assignment)
 		return s.assign(a.Peer, apitypes.AssignmentChange{Pool: a.Pool, Labels: a.Labels})
 	})

@@ -40,6 +40,8 @@ type change struct {
 	reach   []reach.Effect // from the dry run of a service
 	request any            // for store.apply
 	object  object         // for store.remove
+
+	waitsFor []string // the changes to make first, if the plan has them, such as "job backup"
 }
 
 func (c change) String() string { return c.Kind + " " + c.ID }
@@ -124,7 +126,7 @@ func (p *plan) addChanges(k kind, defs []declaration, objects []object) error {
 
 func (p *plan) addRemovals(k kind, objects []object) {
 	for _, o := range objects {
-		c := change{Kind: k.noun, ID: o.id, Action: remove, Reason: o.keep, object: o}
+		c := change{Kind: k.noun, ID: o.id, Action: remove, Reason: o.keep, object: o, waitsFor: o.usedBy}
 		if o.keep != "" {
 			c.Action = keep
 		}
@@ -204,18 +206,29 @@ func (p *plan) print(out *output.Printer) {
 }
 
 // planEach calls compare for each definition, and returns the changes whose Before and After differ as JSON.
-func planEach(defs []declaration, compare func(declaration) (change, error)) (changes []change, err error) {
+// It reports all definitions that the cluster rejects, and stops at any other error.
+func planEach(defs []declaration, limit concurrency, compare func(declaration) (change, error)) ([]change, error) {
+	isFatal := func(err error) bool {
+		return err != nil && !cli.HasStatus(err, http.StatusUnprocessableEntity, http.StatusForbidden)
+	}
+	compared, errs := make([]change, len(defs)), make([]error, len(defs))
+	limit.forEach(len(defs), func(i int) bool {
+		compared[i], errs[i] = compare(defs[i])
+		return !isFatal(errs[i])
+	})
+
+	var changes []change
 	var rejected []error
-	for _, def := range defs {
-		c, err := compare(def)
-		if err != nil {
+	for i, def := range defs {
+		if err := errs[i]; err != nil {
 			rejected = append(rejected, fmt.Errorf("%s: %w", def.Position(), describe(err)))
-			if cli.HasStatus(err, http.StatusUnprocessableEntity, http.StatusForbidden) {
-				continue
+			if isFatal(err) {
+				break
 			}
-			break
+			continue
 		}
-		plain := change{request: c.request}
+		c := compared[i]
+		plain := change{request: c.request, waitsFor: c.waitsFor}
 		text, err := json.Marshal(c)
 		if err == nil {
 			err = json.Unmarshal(text, &plain)

@@ -49,7 +49,7 @@ func (s *recordStore[T]) matches(def declaration, _ object) (bool, error) {
 }
 
 func (s *recordStore[T]) plan(defs []declaration) ([]change, error) {
-	return planEach(defs, func(def declaration) (change, error) {
+	return planEach(defs, sequential, func(def declaration) (change, error) {
 		var record T
 		if err := def.decode(&record); err != nil {
 			return change{}, err
@@ -60,7 +60,7 @@ func (s *recordStore[T]) plan(defs []declaration) ([]change, error) {
 }
 
 func (s *recordStore[T]) apply(changes []change) error {
-	return inDependencyOrder(changes, func(c change) error {
+	return inDependencyOrder(changes, sequential, func(c change) error {
 		return s.send(http.MethodPut, path.Join(s.path, c.ID), nil, c.request, nil)
 	})
 }

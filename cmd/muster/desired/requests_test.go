@@ -7,7 +7,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -107,6 +109,7 @@ func TestDefaultNetworkOfJobsIsCheckedOncePerGroup(t *testing.T) {
 	}
 	files["jobs/shop.c.json"] = fmt.Sprintf(job, "shop.c", `,"user":"edited"`)
 	files["jobs/shop.d.json"] = fmt.Sprintf(job, "shop.d", `,"networks":[{"mode":"host"}]`)
+	var mu sync.Mutex
 	var planned []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
@@ -117,6 +120,8 @@ func TestDefaultNetworkOfJobsIsCheckedOncePerGroup(t *testing.T) {
 			if err := json.NewDecoder(r.Body).Decode(&j); err != nil {
 				t.Error(err)
 			}
+			mu.Lock()
+			defer mu.Unlock()
 			planned = append(planned, j.ID)
 			fmt.Fprintf(w, `{"changes":[{"beforeText":"id: shop.a","afterText":"id: %s"}]}`, j.ID) // only shop.a is unchanged
 		default:
@@ -125,6 +130,7 @@ func TestDefaultNetworkOfJobsIsCheckedOncePerGroup(t *testing.T) {
 	}))
 	_, err := run(t, nil, "apply", "--dry-run", "--api", server.URL, writeTree(t, files))
 	server.Close()
+	slices.Sort(planned)
 	if want := "[shop.a shop.c shop.d tools.a tools.b]"; fmt.Sprint(planned) != want || !errors.Is(err, driftError(4)) {
 		t.Errorf("got dry runs for %v and the error %v, want %s and 4 differences", planned, err, want)
 	}

@@ -21,6 +21,8 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
+const appListPath = "/v2/apps?pods=true"
+
 type serviceStore struct{ *session }
 
 func (s *session) serviceKind() kind {
@@ -63,7 +65,7 @@ func (s *session) listApps() (_ []listedApp, err error) {
 
 func (s *session) fetchApps() ([]listedApp, error) {
 	var response struct{ Apps []listedApp }
-	err := s.get("/v2/apps?pods=true", &response)
+	err := s.get(appListPath, &response)
 	return response.Apps, err
 }
 
