@@ -56,6 +56,7 @@ var routesWithPasswords = []string{
 
 	"GET /state", "GET /tasks", "GET /muster/v1/browse/task?framework=$FrameworkID&id=$TaskID",
 	`POST /api/v1 {"type":"GET_STATE"}`, `POST /api/v1 {"type":"GET_TASKS"}`, `POST /api/v1 {"type":"SUBSCRIBE"}`,
+	`POST /api/v1?id_part= {"type":"GET_TASKS"}`,
 
 	"GET $Agent/state", "GET $Agent/files/browse?path=$Sandbox", `POST $Agent/api/v1 {"type":"GET_STATE"}`,
 	`POST $Agent/api/v1 {"type":"GET_TASKS"}`, `POST $Agent/api/v1 {"type":"GET_EXECUTORS"}`,

@@ -184,13 +184,15 @@ var mayImport = map[string][]string{
 	"node/api/encode":    {"node/lib/hugepages", "offers"},
 	"node/api/files":     {"isolate/logs", "offers/acl", "offers/mesos"},
 	"node/api/listing":   {},
-	"node/api/masterapi": {"node/users/auth", "node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
+	"node/api/masterapi": {"node/api/taskfilter", "node/users/auth", "node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
 	"node/api/logsource": {"offers/acl", "offers/mesos", "offers/tenant"},
 	"node/api/logstream": {},
 	"node/api/logreader": {"node/api/logstream", "isolate/logs"},
 	"node/api/logapi":    {"node/api/logreader", "node/api/logsource", "node/api/logstream", "node/link", "node/peers", "isolate/logs", "offers"},
 	"node/api/nodetable": {"node/config/setting", "offers/mesos"},
 	"node/api/ui":        {},
+
+	"node/api/taskfilter": {"node/api/logsource", "offers/mesos"},
 
 	"node/netmap":                 {"offers/extension/composelabel"},
 	"node/network/dns/clusterdns": {"node/apitypes/address", "node/network/dns", "node/frameworks/services", "node/link", "node/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},

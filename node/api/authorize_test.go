@@ -18,9 +18,9 @@ import (
 // requestAs sends a request to h as the given principal. The test authenticator accepts any principal without a secret.
 func requestAs(t *testing.T, h http.Handler, who, line string) (int, string) {
 	t.Helper()
-	line, call, _ := strings.Cut(line, "v1 ")
-	if call != "" {
-		line += "v1"
+	line, call, hasCall := strings.Cut(line, " {")
+	if hasCall {
+		call = "{" + call
 	}
 	r := request(line, call, jsonType)
 	r.SetBasicAuth(who, "")
@@ -53,6 +53,7 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 	w.views.Apply(view.FrameworkEvent(other), view.TaskEvent(taskFact("F2", "t-other", mesos.TaskState_TASK_RUNNING, 1), nil, false), view.TaskEvent(asRoot, nil, false))
 	for _, line := range []string{
 		"GET /state", "GET /frameworks", "GET /tasks", `POST /api/v1 {"type":"GET_STATE"}`, `POST /api/v1 {"type":"GET_TASKS"}`,
+		`POST /api/v1?id_part=t {"type":"GET_TASKS"}`,
 	} {
 		for who, sees := range map[string][]string{"ops": {"n-t1", "n-t0", "t-root", "t-other"}, "ann": {"n-t1", "n-t0"}, "eve": nil} {
 			code, body := requestAs(t, w.handler, who, line)

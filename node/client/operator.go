@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,6 +29,26 @@ func (c *Client) Master(ctx context.Context, call *master.Call) (*master.Respons
 // Get sends an operator call that has no payload, such as GET_STATE.
 func (c *Client) Get(ctx context.Context, what master.Call_Type) (*master.Response, error) {
 	return c.Master(ctx, &master.Call{Type: what.Enum()})
+}
+
+// GetTasks sends GET_TASKS with the query parameters that select tasks. It also returns the header of the response.
+func (c *Client) GetTasks(ctx context.Context, query url.Values) (*master.Response_GetTasks, http.Header, error) {
+	target := url.URL{Path: operatorPath, RawQuery: query.Encode()}
+	resp, err := c.post(ctx, target.String(), &master.Call{Type: master.Call_GET_TASKS.Enum()}, c.callHeader())
+	if err != nil {
+		return nil, nil, fmt.Errorf("GET_TASKS: %w", err)
+	}
+	defer resp.Body.Close()
+
+	reply := &master.Response{}
+	body, err := readBody(ctx, resp)
+	if err == nil && len(body) > 0 {
+		err = decode(resp.Header, body, reply)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("GET_TASKS: %w", err)
+	}
+	return cmp.Or(reply.GetGetTasks(), &master.Response_GetTasks{}), resp.Header, nil
 }
 
 // Agent sends a call to the agent API (port 5051).

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/contexts"
+	"muster/node/api/taskfilter"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/kubernetes/spec"
@@ -49,12 +50,12 @@ func listServiceNames(c *cobra.Command, nodes *client.Client) (out []cobra.Compl
 }
 
 func listTasks(c *cobra.Command, nodes *client.Client) ([]cobra.Completion, error) {
-	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+	all, _, err := nodes.GetTasks(c.Context(), taskfilter.Filter{OmitCompleted: true}.Query())
 	if err != nil {
 		return nil, err
 	}
 	var out []cobra.Completion
-	for _, t := range r.GetGetTasks().GetTasks() {
+	for _, t := range all.GetTasks() {
 		if !t.GetState().Terminal() {
 			out = append(out, cobra.CompletionWithDesc(t.GetTaskId().GetValue(), t.GetName()+" "+strings.TrimPrefix(t.GetState().String(), "TASK_")))
 		}

@@ -31,16 +31,19 @@ func AddAwaited(ctx context.Context, nodes *client.Client, to *master.Response_G
 	}
 }
 
-// LiveTasks returns all non-terminal tasks, including those on unreachable agents.
-func LiveTasks(ctx context.Context, nodes *client.Client) ([]*mesos.Task, error) {
-	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
+// LiveTasks returns non-terminal tasks, including those on unreachable agents. With TASK arguments, it may omit the
+// tasks that they cannot mean.
+func LiveTasks(ctx context.Context, nodes *client.Client, texts ...string) ([]*mesos.Task, error) {
+	filter := Candidates(texts...)
+	filter.OmitCompleted = true
+	all, _, err := Select(ctx, nodes, filter)
 	if err != nil {
 		return nil, err
 	}
-	AddAwaited(ctx, nodes, r.GetGetTasks())
+	AddAwaited(ctx, nodes, all)
 	type key struct{ framework, task string }
 	seen := map[key]bool{} // a task appears twice if its agent re-registers between the requests
-	return slices.DeleteFunc(slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks()), func(t *mesos.Task) bool {
+	return slices.DeleteFunc(slices.Concat(all.GetTasks(), all.GetUnreachableTasks()), func(t *mesos.Task) bool {
 		k := key{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
 		again := seen[k]
 		seen[k] = true

@@ -69,19 +69,19 @@ func (f *Finder) findInCluster(text string) (*mesos.Task, error) {
 			framework = found.GetFrameworkInfo().GetId().GetValue()
 		} // otherwise treat the argument as a framework ID, which agents may still know
 	}
-	r, err := f.Nodes.Get(ctx, master.Call_GET_TASKS)
+	candidates, _, err := Select(ctx, f.Nodes, Candidates(text))
 	if err != nil {
 		return nil, err
 	}
-	if _, err := pickTask(r.GetGetTasks(), framework, text); errors.Is(err, errNoTask) {
-		AddAwaited(ctx, f.Nodes, r.GetGetTasks())
+	if _, err := pickTask(candidates, framework, text); errors.Is(err, errNoTask) {
+		AddAwaited(ctx, f.Nodes, candidates)
 	}
-	text, err = ExpandName(ctx, f.Nodes, r.GetGetTasks(), text)
+	text, err = ExpandName(ctx, f.Nodes, candidates, text)
 	if err != nil {
 		return nil, err
 	}
 
-	t, err := PickSelected(r.GetGetTasks(), f.On, framework, text)
+	t, err := PickSelected(candidates, f.On, framework, text)
 	if several, ok := errors.AsType[*ambiguousTaskError](err); ok && haveOneIndex(several.tasks) {
 		agents, listErr := f.Nodes.Get(ctx, master.Call_GET_AGENTS)
 		if listErr != nil {

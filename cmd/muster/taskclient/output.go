@@ -55,8 +55,8 @@ func SourceOf(t *mesos.Task) logs.Source {
 // leader does not know about tasks that terminated before the election.
 func (f *Finder) Refresh(t *mesos.Task) *mesos.Task {
 	framework, id := t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()
-	if r, err := f.Nodes.Get(f.Cmd.Context(), master.Call_GET_TASKS); err == nil {
-		if now, err := pickTask(r.GetGetTasks(), framework, id); err == nil {
+	if candidates, _, err := Select(f.Cmd.Context(), f.Nodes, Candidates(id)); err == nil {
+		if now, err := pickTask(candidates, framework, id); err == nil {
 			return now
 		}
 	}

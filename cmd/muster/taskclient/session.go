@@ -16,10 +16,10 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/resolve"
 	"muster/isolate/session"
+	"muster/node/api/taskfilter"
 	"muster/node/client"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
-	"muster/offers/mesos/master"
 )
 
 // Container is the container of a running task.
@@ -47,12 +47,12 @@ func ContainerOf(c *cobra.Command, nodes *client.Client, status *mesos.TaskStatu
 func ContainerFinder(
 	c *cobra.Command, nodes *client.Client, framework string,
 ) (func(task string) (Container, error), error) {
-	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+	all, _, err := Select(c.Context(), nodes, taskfilter.Filter{Frameworks: []string{framework}, OmitCompleted: true})
 	if err != nil {
 		return nil, err
 	}
 	running, agents := map[string]*mesos.Task{}, resolve.NewAgentClients(c, nodes)
-	for _, t := range r.GetGetTasks().GetTasks() {
+	for _, t := range all.GetTasks() {
 		if t.GetFrameworkId().GetValue() == framework && t.GetState() == mesos.TaskState_TASK_RUNNING {
 			running[t.GetTaskId().GetValue()] = t
 		}

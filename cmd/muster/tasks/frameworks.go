@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
+	"muster/node/api/taskfilter"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -59,11 +60,14 @@ func frameworkShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			tasks, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+			tasks, _, err := taskclient.Select(c.Context(), nodes, taskfilter.Filter{
+				Frameworks:    []string{f.GetFrameworkInfo().GetId().GetValue()},
+				OmitCompleted: f.GetUnregisteredTime() == nil,
+			})
 			if err != nil {
 				return err
 			}
-			return output.ShowMessage(c, f, func(out *output.Printer) { printFramework(out, f, tasks.GetGetTasks()) })
+			return output.ShowMessage(c, f, func(out *output.Printer) { printFramework(out, f, tasks) })
 		})
 	c.Long = `Shows the framework with its tasks. To find out why it gets no offers, use
 "muster framework explain".`

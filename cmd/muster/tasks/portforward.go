@@ -176,7 +176,7 @@ func (f *portForwarder) selectTarget() (*forwardTarget, error) {
 }
 
 func (f *portForwarder) findCandidates() ([]*mesos.Task, error) {
-	live, err := taskclient.LiveTasks(f.Cmd.Context(), f.Nodes)
+	live, err := taskclient.LiveTasks(f.Cmd.Context(), f.Nodes, f.name)
 	if err != nil && !cli.HasStatus(err, http.StatusServiceUnavailable) {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
+	"muster/node/api/taskfilter"
 	"muster/node/client"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -136,7 +137,7 @@ func tasksToStop(
 		}
 		framework = f.GetFrameworkInfo().GetId().GetValue()
 	}
-	live, err := taskclient.LiveTasks(ctx, nodes)
+	live, err := taskclient.LiveTasks(ctx, nodes, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -159,11 +160,11 @@ func tasksToStop(
 		}
 		s := &stopped{Task: t.GetTaskId().GetValue(), Name: t.GetName(), Framework: t.GetFrameworkId().GetValue(), Agent: t.GetAgentId().GetValue(), State: stopping}
 		if s.container = containerID(t); s.container == "" {
-			r, err := nodes.Get(ctx, master.Call_GET_TASKS)
+			all, _, err := taskclient.Select(ctx, nodes, s.filter())
 			if err != nil {
 				return nil, err
 			}
-			s.earlier = taskclient.LastStatus(s.findTerminated(r.GetGetTasks().GetCompletedTasks())).GetTimestamp()
+			s.earlier = taskclient.LastStatus(s.findTerminated(all.GetCompletedTasks())).GetTimestamp()
 		}
 		if slices.ContainsFunc(out, func(o *stopped) bool { return o.Task == s.Task && o.Framework == s.Framework }) {
 			continue
@@ -212,7 +213,7 @@ func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 		if !cli.HasStatus(err, http.StatusNotFound) {
 			return false, err
 		}
-		if live, err := taskclient.LiveTasks(ctx, nodes); err == nil && !s.isActive(live) {
+		if live, err := taskclient.LiveTasks(ctx, nodes, s.Task); err == nil && !s.isActive(live) {
 			return false, nil // the task has already terminated
 		}
 		return true, err
@@ -227,6 +228,11 @@ func containerID(t *mesos.Task) string {
 		}
 	}
 	return ""
+}
+
+// filter selects the tasks that may be the stopped task.
+func (s *stopped) filter() taskfilter.Filter {
+	return taskfilter.Filter{Frameworks: []string{s.Framework}, IDSuffixes: []string{s.Task}}
 }
 
 // mayBe reports whether t could be the task that was stopped. It must have the same ID, and must not be known to be a
@@ -273,8 +279,7 @@ func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos
 		}
 	}
 	// Ask the leader too, because a task that had not started may never have reached its agent.
-	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
-	all := r.GetGetTasks()
+	all, _, err := taskclient.Select(c.Context(), nodes, s.filter())
 	known = slices.Concat(known, all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
 	t := s.outcome(known)
 	if t == nil && err == nil && away == nil && !s.isActive(known) {

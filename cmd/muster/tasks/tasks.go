@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
+	"muster/node/api/taskfilter"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -32,7 +33,7 @@ func taskListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+		tasks, omitted, err := fetchListed(c, nodes, on, args, all || output.WantsJSON(c))
 		if cli.HasStatus(err, http.StatusServiceUnavailable) {
 			return fmt.Errorf("%w; --local lists this node's tasks without a leader", err)
 		}
@@ -45,23 +46,23 @@ func taskListCommand() *cobra.Command {
 		}
 		awaited, absent := agents.GetGetAgents().GetRecoveredAgents(), absentAgents(agents.GetGetAgents())
 		if len(awaited) > 0 {
-			taskclient.AddAwaited(c.Context(), nodes, r.GetGetTasks())
+			taskclient.AddAwaited(c.Context(), nodes, tasks)
 		}
 		frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
 		}
 		names := frameworkNames(frameworks.GetGetFrameworks())
-		r.GetTasks = taskclient.SelectTasks(r.GetGetTasks(), on)
+		tasks = taskclient.SelectTasks(tasks, on)
 		if len(args) > 0 {
-			if err := keepWorkload(c, nodes, args[0], r.GetTasks, frameworks.GetGetFrameworks()); err != nil {
+			if err := keepWorkload(c, nodes, args[0], tasks, omitted, frameworks.GetGetFrameworks()); err != nil {
 				return err
 			}
 		}
-		return output.ShowMessage(c, r.GetGetTasks(), func(out *output.Printer) {
-			list := slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks())
+		return output.ShowMessage(c, tasks, func(out *output.Printer) {
+			list := slices.Concat(tasks.GetTasks(), tasks.GetUnreachableTasks())
 			if all {
-				list = append(list, r.GetGetTasks().GetCompletedTasks()...)
+				list = append(list, tasks.GetCompletedTasks()...)
 			}
 			host := taskclient.Hostnames(c.Context(), nodes, agents.GetGetAgents(), list)
 			var rows [][]string
@@ -77,7 +78,7 @@ func taskListCommand() *cobra.Command {
 			}
 			out.SetOptionalColumns("FRAMEWORK", "RESOURCES")
 			out.Table([]string{"TASK", "STATE", "HOST", "RESOURCES", "SINCE", "FRAMEWORK", "REASON"}, rows)
-			if n := len(r.GetGetTasks().GetCompletedTasks()); n > 0 && !all {
+			if n := omitted + len(tasks.GetCompletedTasks()); n > 0 && !all {
 				out.Line("\n%d completed: muster task list %s", n, strings.Join(append(args, "--all"), " "))
 			}
 			if n := len(awaited); n > 0 {
@@ -96,6 +97,32 @@ of a service or job, it lists only its tasks.`
 	c.Flags().BoolVar(&local, "local", false, "list only the tasks of the connected node; needs no leader")
 	resolve.AddSelectors(c)
 	return c
+}
+
+// fetchListed requests the tasks on the selected nodes, of the service or job in args if there is one. It also returns
+// the number of completed tasks that the response omits.
+func fetchListed(
+	c *cobra.Command, nodes *client.Client, on *resolve.Selection, args []string, withCompleted bool,
+) (*master.Response_GetTasks, int, error) {
+	filter := taskfilter.Filter{OmitCompleted: !withCompleted}
+	if on.Filtered {
+		for _, r := range on.Rows {
+			filter.Agents = append(filter.Agents, r.Agent)
+		}
+	}
+	if len(filter.Agents) > taskfilter.MaxValues { // the node could not count the right tasks either
+		filter = taskfilter.Filter{}
+	}
+
+	if len(args) > 0 {
+		home, err := cli.Home(c.Context(), nodes)
+		if err != nil {
+			return nil, 0, err
+		}
+		filter.Services = []string{home.Path(args[0])}
+		filter.Jobs = []string{home.Job(args[0])}
+	}
+	return taskclient.Select(c.Context(), nodes, filter)
 }
 
 // absentAgents returns, by agent ID, why the states of an agent's tasks may be outdated.

@@ -16,10 +16,11 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// keepWorkload removes all tasks but those of the service or job with a name, which may have been deleted.
+// keepWorkload removes all tasks but those of the service or job with a name, which may have been deleted. omitted
+// is the number of its tasks that the node has not sent.
 func keepWorkload(
 	c *cobra.Command, nodes *client.Client, name string,
-	tasks *master.Response_GetTasks, frameworks *master.Response_GetFrameworks,
+	tasks *master.Response_GetTasks, omitted int, frameworks *master.Response_GetFrameworks,
 ) error {
 	home, err := cli.Home(c.Context(), nodes)
 	if err != nil {
@@ -40,7 +41,7 @@ func keepWorkload(
 	tasks.Tasks = slices.DeleteFunc(tasks.Tasks, isOther)
 	tasks.UnreachableTasks = slices.DeleteFunc(tasks.UnreachableTasks, isOther)
 	tasks.CompletedTasks = slices.DeleteFunc(tasks.CompletedTasks, isOther)
-	if len(tasks.Tasks)+len(tasks.UnreachableTasks)+len(tasks.CompletedTasks) > 0 {
+	if len(tasks.Tasks)+len(tasks.UnreachableTasks)+len(tasks.CompletedTasks)+omitted > 0 {
 		return nil
 	}
 

@@ -51,6 +51,8 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 		return api.Errorf(http.StatusNotImplemented, "UNKNOWN is not supported")
 	case master.Call_SUBSCRIBE:
 		return m.subscribe(w, r, out)
+	case master.Call_GET_TASKS:
+		return m.getTasks(w, r, out)
 	case master.Call_SET_LOGGING_LEVEL:
 		return m.cfg.SetLogLevel(w, r, call.GetSetLoggingLevel())
 	}
