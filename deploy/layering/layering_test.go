@@ -188,7 +188,9 @@ var mayImport = map[string][]string{
 	"node/api/logsource": {"offers/acl", "offers/mesos", "offers/tenant"},
 	"node/api/logstream": {},
 	"node/api/logreader": {"node/api/logstream", "isolate/logs"},
-	"node/api/logapi":    {"node/api/logreader", "node/api/logsource", "node/api/logstream", "node/link", "node/peers", "isolate/logs", "offers"},
+	"node/api/logapi": {
+		"node/api/logreader", "node/api/logsource", "node/api/logstream", "node/link", "isolate/logs", "offers",
+	},
 	"node/api/nodetable": {"node/config/setting", "offers/mesos"},
 	"node/api/ui":        {},
 

@@ -10,5 +10,5 @@ func NodeReplacer(ctx context.Context) (replace func()) {
 		return func() {}
 	}
 	node := conn.cluster.Current()
-	return func() { _, _ = conn.cluster.Replace(ctx, node) } // without another node, the next request reports the failure
+	return func() { _, _ = conn.cluster.Replace(ctx, node) } // after an error, the next request fails too
 }

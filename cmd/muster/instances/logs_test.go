@@ -31,7 +31,7 @@ func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
 	}
 }
 
-// webAPI serves a service with the given fields, unless they are empty, and its task history. Instance 2 has no sandbox.
+// webAPI serves a task history, and a service unless its fields are empty. Instance 2 has no sandbox.
 func webAPI(app, history string) http.HandlerFunc {
 	files := &logtest.Files{}
 	for _, n := range []string{"1", "3", "4"} {

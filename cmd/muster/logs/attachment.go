@@ -19,9 +19,8 @@ type Attachment struct {
 
 // Attach returns an Attachment without tasks. The caller must close it.
 func Attach(c *cobra.Command, nodes *client.Client) *Attachment {
-	a := &Attachment{
-		printer: NewPrinter(c, nodes, Options{verbatim: true}), updates: make(latestListing, 1), result: make(chan error, 1),
-	}
+	printer := NewPrinter(c, nodes, Options{verbatim: true})
+	a := &Attachment{printer: printer, updates: make(latestListing, 1), result: make(chan error, 1)}
 	go func() { a.result <- a.printer.print(listing{more: true}, a.updates) }()
 	return a
 }

@@ -14,7 +14,6 @@ import (
 	"muster/isolate/lib/backoff"
 	"muster/node/api/logstream"
 	"muster/node/feature"
-	"muster/node/peers"
 )
 
 // The pause before another attempt to reach an agent doubles between these limits.
@@ -164,7 +163,7 @@ func (s *agentStream) read(ctx context.Context) error {
 
 	agent := agentClient{agents: s.api.cfg.Agents, caller: s.caller, id: req.Files[0].Agent}
 	response, cancel, err := agent.send(ctx, http.MethodPost, logstream.Path, body)
-	if errors.Is(err, peers.ErrOwnAgent) {
+	if errors.Is(err, ErrOwnAgent) {
 		return s.api.reader.Read(ctx, s.api.cfg.Files(s.caller), req, receiveCopy)
 	}
 	if lacksRoute(err) {

@@ -30,7 +30,8 @@ func TestOnlyChangesOfVisibleSelectedTasksAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		caller := feature.WithPrincipal(httptest.NewRequest("GET", "/", nil), "ann")
-		filter := taskFilter{[]string{"web."}, api.Config{ACLs: rules}.Visibility(caller), map[string]*mesos.FrameworkInfo{}}
+		visibility := api.Config{ACLs: rules}.Visibility(caller)
+		filter := taskFilter{[]string{"web."}, visibility, map[string]*mesos.FrameworkInfo{}}
 		var reports atomic.Int64
 		go reportChanges(t.Context(), watch, filter, func(logstream.Frame) error { reports.Add(1); return nil })
 

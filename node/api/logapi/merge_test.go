@@ -17,7 +17,6 @@ import (
 	"muster/node/api/logreader"
 	"muster/node/api/logreader/logtest"
 	"muster/node/api/logstream"
-	"muster/node/peers"
 )
 
 // fakeAgents serves the same files from several agents, whose IDs name their behavior.
@@ -30,7 +29,7 @@ func (a *fakeAgents) Forward(_ *http.Request, agent string, r *http.Request) (*h
 	recorder := httptest.NewRecorder()
 	switch {
 	case agent == "own":
-		return nil, peers.ErrOwnAgent
+		return nil, ErrOwnAgent
 	case agent == "flaky" && a.isDown.Load():
 		return nil, errors.New("node flaky is unresponsive")
 	case agent == "hostile":

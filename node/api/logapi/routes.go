@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -18,9 +19,12 @@ import (
 
 const maxRequestSize = 8 << 20 // in bytes
 
+// ErrOwnAgent means that an agent runs on this node, so no request has been sent to it.
+var ErrOwnAgent = errors.New("the agent runs on this node")
+
 // Agents sends requests to the agent APIs of other nodes.
 type Agents interface {
-	// Forward sends a request with the credentials of another one. It returns peers.ErrOwnAgent for this node's agent.
+	// Forward sends a request with the credentials of another one. It returns ErrOwnAgent for this node's agent.
 	Forward(caller *http.Request, agent string, request *http.Request) (*http.Response, error)
 }
 

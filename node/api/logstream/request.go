@@ -87,7 +87,7 @@ func (t *Time) UnmarshalText(text []byte) error {
 
 	at, err := time.Parse(time.RFC3339, string(text))
 	if err != nil {
-		return fmt.Errorf("since or until is %.40q: use an age such as 90m, or a time such as 2026-01-31T08:00:00Z", text)
+		return fmt.Errorf("since or until is %.40q: use an age such as 90m, or an RFC 3339 time", text)
 	}
 	*t = Time{At: at}
 	return nil
