@@ -73,7 +73,7 @@ func TestLogsOfManyShopsSkipOfflineNodes(t *testing.T) {
 	if strings.Count(got, "  jam\n") != 2*(shops-1) || strings.Contains(got, "ok") || !strings.Contains(got, "h7  jam") {
 		t.Errorf("got %.200q", got)
 	}
-	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (shop0)") || requests.Load() > 10 {
+	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (shop0)") || requests.Load() > shops/10 {
 		t.Errorf("got %v after %d requests", err, requests.Load())
 	}
 }
