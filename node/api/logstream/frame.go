@@ -72,15 +72,18 @@ type Writer struct {
 	closed      chan struct{}
 	flusher     sync.WaitGroup
 
-	mu  sync.Mutex // held while writing, so that a slow receiver blocks all senders
-	out *bufio.Writer
-	err error
+	// writing is a lock that is held while writing, so that a slow receiver blocks all senders. It is a channel,
+	// because the time in a synctest bubble stops while a goroutine waits for a sync.Mutex.
+	writing chan struct{}
+	out     *bufio.Writer
+	err     error
 }
 
 // NewWriter returns a Writer that calls flush soon after it has written to w. The caller must close it.
 func NewWriter(w io.Writer, flush func() error) *Writer {
 	out := &Writer{
 		out: bufio.NewWriter(w), flushOutput: flush, unflushed: make(chan struct{}, 1), closed: make(chan struct{}),
+		writing: make(chan struct{}, 1),
 	}
 	out.flusher.Go(out.flushLoop)
 	return out
@@ -94,8 +97,8 @@ func (w *Writer) Send(f Frame) error {
 		return err
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.writing <- struct{}{}
+	defer func() { <-w.writing }()
 	for _, part := range [][]byte{append(line, '\n'), f.Data} {
 		if w.err == nil {
 			_, w.err = w.out.Write(part)
@@ -125,8 +128,8 @@ func (w *Writer) flushLoop() {
 }
 
 func (w *Writer) flush() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.writing <- struct{}{}
+	defer func() { <-w.writing }()
 	if w.err == nil {
 		w.err = w.out.Flush()
 	}
