@@ -307,6 +307,27 @@ func TestFrameworksOfGroupsAreRecorded(t *testing.T) {
 	})
 }
 
+func TestTeamSeesItsImages(t *testing.T) {
+	runRig(t, func(r *rig) {
+		for _, name := range []string{"shop/web:1", "bank/db:1", "library/shop:1"} {
+			r.request("ann", "POST /muster/v1/images/push?name=index.docker.io/"+name, "", 200)
+		}
+		r.expect("sam", "", "ann image shop/web:1: pushed")
+		r.expect("val", "subject=shop:1", "ann image shop:1: pushed")
+	})
+}
+
+func TestSubjectMayOmitTheUsersGroup(t *testing.T) {
+	runRig(t, func(r *rig) {
+		r.request("ann", "PUT /v2/apps", "/shop/web /shop/db /web", 200)
+		r.request("ann", "POST /v1/jobs/shop.report/runs", "", 201)
+		r.expect("sam", "subject=web", "ann service /shop/web: changed the definition")
+		r.expect("sam", "subject=report", "ann job shop.report: started a run")
+		r.expect("sam", "subject=/web")
+		r.expect("val", "subject=web", "ann service /web: changed the definition")
+	})
+}
+
 func TestRequestsAreDescribed(t *testing.T) {
 	names := url.Values{"agent-of-the-first-node": {"one"}}
 	for request, want := range map[string]string{

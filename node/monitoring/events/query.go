@@ -48,6 +48,14 @@ func (v viewer) sees(e *entry) bool {
 	return v.isAdmin || (e.audience == readers && v.grant.Covers(e.owner))
 }
 
+// resolve returns the path of a name in the viewer's group, unless the name is a full one.
+func (v viewer) resolve(name string) string {
+	if strings.HasPrefix(name, "/") || v.grant.CoversGroup("/"+name) {
+		return name
+	}
+	return v.grant.Group + "/" + name
+}
+
 // query selects events.
 type query struct {
 	since, until time.Time
@@ -104,13 +112,17 @@ func parseTime(values url.Values, name string) (t time.Time, err error) {
 	return t, nil
 }
 
-func (q query) matches(e *entry) bool {
+// matches reports whether the query selects an event. As in other requests, a user in a group may omit the group from
+// the subject.
+func (q query) matches(e *entry, v viewer) bool {
 	switch {
 	case q.after != nil && q.after.including(e.stored) == *q.after:
 		return false
 	case e.Time.Before(q.since), !q.until.IsZero() && e.Time.After(q.until):
 		return false
-	case q.user != "" && e.User != q.user, q.subject != "" && !e.concerns(q.subject):
+	case q.user != "" && e.User != q.user:
+		return false
+	case q.subject != "" && !e.concerns(q.subject) && !e.concerns(v.resolve(q.subject)):
 		return false
 	}
 	return !slices.ContainsFunc(q.words, func(word string) bool { return !strings.Contains(e.text, word) })
@@ -135,7 +147,7 @@ func (q query) selectPage(entries []*entry, v viewer) Page {
 		position = *q.after
 	}
 	for _, e := range slices.Backward(entries) {
-		if !v.sees(e) || !q.matches(e) {
+		if !v.sees(e) || !q.matches(e, v) {
 			continue
 		}
 		page.Matched++

@@ -217,12 +217,17 @@ func applyRules(req request) (e entry, subjects []string) {
 	return entry{Event: Event{Kind: Cluster}}, nil
 }
 
+// dockerHub begins the full names of images that users write without a registry.
+const dockerHub = "index.docker.io/"
+
 // normalize returns the distinct subjects as users write them, or one empty subject if there are none.
 func normalize(kind Kind, subjects []string, names url.Values) (out []string) {
 	for _, s := range subjects {
 		switch s = strings.TrimSuffix(s, "/"); {
 		case kind == Service || kind == Group:
 			s = path.Clean("/" + s)
+		case kind == Image && strings.HasPrefix(s, dockerHub):
+			s = strings.TrimPrefix(strings.TrimPrefix(s, dockerHub), "library/")
 		case kind == Node && names.Has(s):
 			s = names.Get(s)
 		}

@@ -105,7 +105,7 @@ func (f *Feature) serveList(r *http.Request) (any, error) {
 			continue
 		}
 		list.Total++
-		if q.matches(e) {
+		if q.matches(e, v) {
 			list.Matched++
 			rows.Add(e)
 		}
