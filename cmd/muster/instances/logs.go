@@ -167,6 +167,8 @@ func (l *serviceLogs) printDeleted(id string, notFound error) (err error) {
 		return err
 	}
 
+	byStart := func(a, b logsource.Task) int { return a.Started.Compare(b.Started) }
+	lastStart := slices.MaxFunc(l.history.Tasks, byStart).Started
 	var sources []logs.Source
 	var agents []string
 	for _, t := range l.history.Tasks {
@@ -175,6 +177,7 @@ func (l *serviceLogs) printDeleted(id string, notFound error) (err error) {
 			continue
 		}
 		s := l.replacedSource(t)
+		s.Replaced = s.Done && t.Ended.Before(lastStart) // the others ran at the same time, so each has its own tail
 		if len(l.history.Tasks) == 1 {
 			s.Prefix = ""
 		}

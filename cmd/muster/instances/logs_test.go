@@ -70,6 +70,17 @@ func TestLogsOfADeletedServiceComeFromItsSandboxes(t *testing.T) {
 	}
 }
 
+func TestTailOfADeletedServiceCoversEachInstanceOfANode(t *testing.T) {
+	const history = `{"tasks": [
+		{"id": "1", "agent": "A", "sandbox": "instance-1", "started": "2020-01-01T00:00:00Z", "ended": "2020-01-02T00:00:00Z"},
+		{"id": "3", "agent": "A", "sandbox": "instance-3", "started": "2020-01-03T00:00:00Z", "ended": "2020-01-05T00:00:00Z"},
+		{"id": "4", "agent": "A", "sandbox": "instance-4", "started": "2020-01-04T00:00:00Z", "ended": "2020-01-05T00:00:00Z"}]}`
+	got, err := execute(t, webAPI("", history), "logs", "web", "--tail", "1", "--stderr", "--no-log-prefix")
+	if want := "tasks\nstderr of 3\nstderr of 4\n"; err != nil || !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, %v, want the suffix %q", got, err, want)
+	}
+}
+
 func TestLogsCoverTheTasksOfThePeriod(t *testing.T) {
 	const app = `"instances": 1, "versionInfo": {"lastConfigChangeAt": "2020-01-02T00:00:00Z"},
 		"tasks": [{"id": "web.instance-4._app.1", "slaveId": "A"}]`
