@@ -328,6 +328,18 @@ func TestSubjectMayOmitTheUsersGroup(t *testing.T) {
 	})
 }
 
+func TestRegistrationOfAFrameworkNamesItsUser(t *testing.T) {
+	runRig(t, func(r *rig) {
+		for _, principal := range []string{"sam", "claimed"} {
+			info := &mesos.FrameworkInfo{Name: new("of-" + principal), Principal: new(principal)}
+			admit := &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{Framework: info}}
+			r.observeCommit(&registry.Op{Op: admit})
+			r.pass(time.Second)
+		}
+		r.expect("val", "search=registered", "sam framework of-sam: registered", "framework of-claimed: registered")
+	})
+}
+
 func TestRequestsAreDescribed(t *testing.T) {
 	names := url.Values{"agent-of-the-first-node": {"one"}}
 	for request, want := range map[string]string{

@@ -11,6 +11,7 @@ import (
 
 	"muster/isolate/lib/backoff"
 	"muster/node/feature"
+	"muster/node/users"
 	"muster/node/users/audit"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -110,17 +111,27 @@ func (f *Feature) observeCommit(op *registry.Op) {
 		f.Record(Report{Kind: Cluster, Message: "finished the rotation of the CA"})
 	}
 	if admitted := cmp.Or(op.GetAdmitFramework(), op.GetAdmitGroupFramework()); admitted != nil {
-		f.recordFramework(admitted.GetFramework(), "registered")
+		info := admitted.GetFramework()
+		f.recordFramework(info, f.authorOf(info), "registered")
 	}
 	if removed := op.GetRemoveFramework(); removed != nil {
-		f.recordFramework(f.names.framework(removed.GetFrameworkId().GetValue()), "was removed")
+		f.recordFramework(f.names.framework(removed.GetFrameworkId().GetValue()), "", "was removed")
 	}
 }
 
-func (f *Feature) recordFramework(info *mesos.FrameworkInfo, message string) {
+// authorOf returns the user that runs a framework, or "" if its principal is not a user.
+func (f *Feature) authorOf(info *mesos.FrameworkInfo) string {
+	if _, isUser := f.cfg.ACLs.Grant(info.GetPrincipal()); !isUser {
+		return ""
+	}
+	return users.PersonOf(info.GetPrincipal())
+}
+
+func (f *Feature) recordFramework(info *mesos.FrameworkInfo, user, message string) {
 	if info != nil && info.GetPrincipal() != acl.BuiltInPrincipal {
 		f.Record(Report{
-			Kind: Framework, Subject: info.GetName(), Group: acl.GroupOf(info), Topic: message, Message: message,
+			Kind: Framework, Subject: info.GetName(), Group: acl.GroupOf(info), User: user,
+			Topic: message, Message: message,
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"net/http"
@@ -26,6 +27,7 @@ type Report struct {
 	Kind    Kind
 	Subject string
 	Group   string // of a framework
+	User    string // the author, if there is one
 	Topic   string // the reports of a subject are similar if they have the same topic
 	Message string
 	Failed  bool
@@ -55,7 +57,7 @@ func (q *queue) add(now time.Time, r Report) {
 		owner = groupOwner(r.Group)
 	}
 	record := audit.Record{
-		ID: rand.Text()[:16], Time: now.UTC(), User: acl.BuiltInPrincipal, Status: http.StatusOK,
+		ID: rand.Text()[:16], Time: now.UTC(), User: cmp.Or(r.User, acl.BuiltInPrincipal), Status: http.StatusOK,
 		Target: r.Subject, Action: shorten.Text(r.Message, maxMessage),
 		Event: audit.EventInfo{Kind: string(r.Kind), Owner: owner, Failed: r.Failed},
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/node/feature"
 	"muster/node/fleet/nodehistory"
 	"muster/node/users/audit"
+	"muster/offers/acl"
 	"muster/offers/registry"
 )
 
@@ -130,6 +131,9 @@ func (t *timeline) decodeAuditRecord(key string, value []byte) (entries []*entry
 		e := Event{
 			ID: r.ID, Time: r.Time, Kind: Kind(r.Event.Kind), Subject: r.Target, Message: r.Action,
 			Failed: r.Event.Failed,
+		}
+		if r.User != acl.BuiltInPrincipal {
+			e.User = r.User
 		}
 		return []*entry{{Event: e, audience: readers, owner: r.Event.Owner, stored: position}}, nil
 	}
