@@ -81,6 +81,19 @@ func TestTailOfADeletedServiceCoversEachInstanceOfANode(t *testing.T) {
 	}
 }
 
+func TestInstancesOfOneNodeHaveDifferentPrefixes(t *testing.T) {
+	const app = `"instances": 3, "tasks": [
+		{"id": "web.instance-1._app.1", "slaveId": "A", "host": "h", "ports": [80]},
+		{"id": "web.instance-3._app.1", "slaveId": "A", "host": "h"},
+		{"id": "web.instance-4._app.1", "slaveId": "A", "host": "h"}]`
+	got, err := execute(t, webAPI(app, "{}"), "logs", "web", "--stderr")
+	for _, want := range []string{"h:80  stderr of 1\n", "/3  stderr of 3\n", "/4  stderr of 4\n"} {
+		if err != nil || !strings.Contains(got, want) {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+}
+
 func TestLogsCoverTheTasksOfThePeriod(t *testing.T) {
 	const app = `"instances": 1, "versionInfo": {"lastConfigChangeAt": "2020-01-02T00:00:00Z"},
 		"tasks": [{"id": "web.instance-4._app.1", "slaveId": "A"}]`

@@ -24,6 +24,7 @@ func (l *serviceLogs) covers(t logsource.Task) bool {
 // sources returns the tasks of the period, with the replaced ones first.
 func (l *serviceLogs) sources() []logs.Source {
 	current := l.currentSources()
+	l.distinguish(current)
 	isCurrent := map[string]bool{}
 	for _, s := range current {
 		isCurrent[s.Task] = true
@@ -57,16 +58,37 @@ func (l *serviceLogs) replacedSource(t logsource.Task) logs.Source {
 	s.Done = !t.Ended.IsZero()
 	s.Replaced = true
 	s.Both = s.Both || t.State == "failed"
-
-	instance := placement.InstanceOfTask(t.ID)
-	uuid := strings.TrimPrefix(instance, logsource.Query{Service: l.app.ID}.TaskPrefix())
-	s.Prefix = fmt.Sprintf("%s/%.8s", s.Name, uuid)
-	if l.app.Pod != nil {
-		container, _, _ := strings.Cut(strings.TrimPrefix(t.ID, instance+"."), ".")
-		s.Prefix += " " + container
-	}
-	s.Prefix += "  "
+	s.Prefix = l.instancePrefix(s)
 	return s
+}
+
+// instancePrefix returns a prefix with the node's name and the beginning of the instance's ID.
+func (l *serviceLogs) instancePrefix(s logs.Source) string {
+	instance := placement.InstanceOfTask(s.Task)
+	uuid := strings.TrimPrefix(instance, logsource.Query{Service: l.app.ID}.TaskPrefix())
+	prefix := fmt.Sprintf("%s/%.8s", s.Name, uuid)
+	if l.app.Pod != nil {
+		container, _, _ := strings.Cut(strings.TrimPrefix(s.Task, instance+"."), ".")
+		prefix += " " + container
+	}
+	return prefix + "  "
+}
+
+// distinguish adds their IDs to the prefixes of instances that run on the same node and have no host port.
+func (l *serviceLogs) distinguish(sources []logs.Source) {
+	first := map[string]string{} // a running task for each prefix
+	isShared := map[string]bool{}
+	for _, s := range sources {
+		if !s.Done {
+			first[s.Prefix] = cmp.Or(first[s.Prefix], s.Task)
+			isShared[s.Prefix] = isShared[s.Prefix] || first[s.Prefix] != s.Task
+		}
+	}
+	for i, s := range sources {
+		if isShared[s.Prefix] {
+			sources[i].Prefix = l.instancePrefix(s)
+		}
+	}
 }
 
 // currentSources returns the tasks that make up the service's present state: those that are failing, those that the
