@@ -171,8 +171,8 @@ func TestHealthyTransferIsNeverAborted(t *testing.T) {
 				m.stalled.Store(false)
 			},
 			"a queue that grows to 25 s": func(m *fakeMachine) {
-				for range 25 {
-					m.delay.Add(int64(time.Second))
+				for range 36 {
+					m.delay.Add(int64(701 * time.Millisecond)) // so that no response arrives at the instant of a tick
 					time.Sleep(time.Second)
 				}
 			},
