@@ -19,10 +19,15 @@ import (
 // The pause before another attempt to reach an agent doubles between these limits.
 const minRetryPause, maxRetryPause = 200 * time.Millisecond, 3 * time.Second
 
+// maxConnecting limits the agents from which one request awaits a response. The lookup of an unknown agent is
+// expensive, and a request can name thousands.
+const maxConnecting = 128
+
 // agentStream reads the files of one agent, and resumes after failures. Only the goroutine of run uses it.
 type agentStream struct {
 	api       *API
 	caller    *http.Request
+	slots     chan struct{} // see agentClient
 	selection logstream.Request
 	files     []*remoteFile // sorted by Order
 
@@ -161,7 +166,7 @@ func (s *agentStream) read(ctx context.Context) error {
 		return s.receive(ctx, frame)
 	}
 
-	agent := agentClient{agents: s.api.cfg.Agents, caller: s.caller, id: req.Files[0].Agent}
+	agent := agentClient{agents: s.api.cfg.Agents, caller: s.caller, slots: s.slots, id: req.Files[0].Agent}
 	response, cancel, err := agent.send(ctx, http.MethodPost, logstream.Path, body)
 	if errors.Is(err, ErrOwnAgent) {
 		return s.api.reader.Read(ctx, s.api.cfg.Files(s.caller), req, receiveCopy)
@@ -191,6 +196,7 @@ func (s *agentStream) read(ctx context.Context) error {
 type agentClient struct {
 	agents Agents
 	caller *http.Request
+	slots  chan struct{} // has an element for each of the caller's pending requests
 	id     string
 }
 
@@ -201,6 +207,13 @@ func (r rejection) Unwrap() error { return r.error }
 
 // send returns a successful response, and a function that interrupts it. The caller must call that function.
 func (c agentClient) send(ctx context.Context, method, target string, body []byte) (*http.Response, func(), error) {
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+	case <-ctx.Done():
+		return nil, nil, context.Cause(ctx)
+	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(logstream.SilenceTimeout, func() { cancel(logstream.ErrSilent) })
 	defer timer.Stop()

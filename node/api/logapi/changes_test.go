@@ -1,6 +1,8 @@
 package logapi
 
 import (
+	"context"
+	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
@@ -55,4 +57,16 @@ func TestOnlyChangesOfVisibleSelectedTasksAreReported(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestWatchersAreLimited(t *testing.T) {
+	a := New(Config{Watch: func(context.Context) (*link.Watch, func(), error) { return nil, nil, feature.ErrNoLeader }})
+	r := httptest.NewRequest("GET", logstream.ChangesPath+"?prefix=web.", nil)
+	for _, open := range []int64{maxWatchers - 1, maxWatchers} {
+		a.watchers.Store(open)
+		err := a.serveChanges(httptest.NewRecorder(), r)
+		if (feature.Status(err) == http.StatusTooManyRequests) != (open == maxWatchers) || a.watchers.Load() != open {
+			t.Errorf("with %d watchers: got %v, and then %d watchers", open, err, a.watchers.Load())
+		}
+	}
 }

@@ -19,10 +19,11 @@ func (a *API) merge(r *http.Request, req logstream.Request, send sendFunc) error
 	defer cancel(nil)
 
 	merged := make(chan struct{})
+	slots := make(chan struct{}, maxConnecting)
 	var streams []*agentStream
 	for _, files := range groupByAgent(req.Files) {
 		s := &agentStream{
-			api: a, caller: r, selection: req, files: files,
+			api: a, caller: r, slots: slots, selection: req, files: files,
 			existing: make(chan logstream.Frame), merged: merged, sendNew: send,
 		}
 		streams = append(streams, s)

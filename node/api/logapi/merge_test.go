@@ -23,6 +23,8 @@ import (
 type fakeAgents struct {
 	logtest.Files
 	isDown atomic.Bool // the agent "flaky" is offline
+
+	lookups atomic.Int64 // of unknown agents
 }
 
 func (a *fakeAgents) Forward(_ *http.Request, agent string, r *http.Request) (*http.Response, error) {
@@ -32,6 +34,10 @@ func (a *fakeAgents) Forward(_ *http.Request, agent string, r *http.Request) (*h
 		return nil, ErrOwnAgent
 	case agent == "flaky" && a.isDown.Load():
 		return nil, errors.New("node flaky is unresponsive")
+	case strings.HasPrefix(agent, "unknown"):
+		a.lookups.Add(1)
+		time.Sleep(5 * time.Second)
+		return nil, errors.New("no known node runs it")
 	case agent == "hostile":
 		fmt.Fprint(recorder, "{\"type\":\"data\",\"file\":1,\"size\":5}\nevil\n")
 		return recorder.Result(), nil
@@ -175,6 +181,39 @@ func TestSlowClientStopsTheAgents(t *testing.T) {
 		if received != 2*len(text) {
 			t.Errorf("received %d bytes, want %d", received, 2*len(text))
 		}
+	})
+}
+
+func TestUnknownAgentsAreNotAllLookedUpConcurrently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var agents []string
+		for i := range 3 * maxConnecting {
+			agents = append(agents, fmt.Sprint("unknown", i))
+		}
+		a := &fakeAgents{}
+		texts := a.start(t, logstream.Request{}, agents...)
+		synctest.Wait()
+		if got := a.lookups.Load(); got != maxConnecting {
+			t.Errorf("got %d concurrent lookups, want %d", got, maxConnecting)
+		}
+
+		failures := 0
+		for range texts {
+			failures++
+		}
+		if failures != len(agents) {
+			t.Errorf("got %d errors for %d agents", failures, len(agents))
+		}
+	})
+}
+
+func TestPagedAgentCannotSendUnlimitedTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &fakeAgents{}
+		for range maxTimesSize {
+			a.Write("0.7.0", "\n", 1)
+		}
+		expect(t, a.start(t, logstream.Request{}, "0.7.0"), "[0.7.0 500]", "")
 	})
 }
 

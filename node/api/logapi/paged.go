@@ -16,6 +16,10 @@ import (
 	"muster/node/feature"
 )
 
+// maxTimesSize is in bytes. It exceeds what logs.FormatTimes returns, and limits the memory that a confined agent can
+// make the serving node hold for each file.
+const maxTimesSize = 8 << 10
+
 // lacksRoute reports whether an error may be the response of a 0.7.0 agent to logstream.Path. Only admins learn that a
 // route is unknown; others are denied.
 func lacksRoute(err error) bool {
@@ -37,6 +41,9 @@ func (p pagedSource) ReadOutput(path string, position int64, buf []byte) (logs.C
 
 func (p pagedSource) OutputSamples(path string) (samples []logs.Sample, err error) {
 	c, times, err := p.request(path, 0, make([]byte, 1)) // a response without data has no times
+	if len(times) > maxTimesSize {
+		return nil, fmt.Errorf("the task's node has sent more than %d bytes of times", maxTimesSize)
+	}
 	for field := range strings.FieldsSeq(times) {
 		var s logs.Sample
 		if _, err := fmt.Sscanf(field, "%d:%d", &s.Position, &s.Time); err == nil {
