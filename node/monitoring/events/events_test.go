@@ -217,7 +217,8 @@ func TestServerSelectsEvents(t *testing.T) {
 		r.expect("sam", "since="+middle, restarted, deleted)
 		r.expect("sam", "until="+middle, deployed)
 		r.expect("sam", "limit=1", deleted)
-		for _, query := range []string{"limit=-1", "since=yesterday", "after=x", "service=web"} {
+		longSearch := "search=" + strings.Repeat("e+", maxValue)
+		for _, query := range []string{"limit=-1", "since=yesterday", "after=x", "service=web", longSearch} {
 			if w := r.get("sam", Path+"?"+query); w.Code != http.StatusBadRequest {
 				t.Errorf("%s: got %d %s", query, w.Code, w.Body)
 			}

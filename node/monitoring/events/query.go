@@ -14,7 +14,10 @@ import (
 	"muster/offers/acl"
 )
 
-const defaultLimit = 100
+const (
+	defaultLimit = 100
+	maxValue     = 1000 // bytes of one parameter, which the leader compares with every event
+)
 
 // cursor is a position in both stores. The zero value precedes all events, except outages that 0.7.0 has stored.
 type cursor struct {
@@ -73,6 +76,9 @@ func parseQuery(values url.Values, others ...string) (q query, err error) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !slices.Contains(parameters, name) && !slices.Contains(others, name) {
 			return q, fmt.Errorf("%w: unknown parameter %.40q", feature.ErrRefused, name)
+		}
+		if slices.Contains(parameters, name) && len(values.Get(name)) > maxValue {
+			return q, fmt.Errorf("%w: %s: the limit is %d bytes", feature.ErrRefused, name, maxValue)
 		}
 	}
 	q = query{
