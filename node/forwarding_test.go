@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"muster/node/api"
+	"muster/node/api/logstream"
 	"muster/node/apitypes"
 	"muster/node/membership"
 	"muster/node/peers"
@@ -97,6 +98,9 @@ func TestConfinedMemberGetsNoTokenAndCannotServePages(t *testing.T) {
 		if w.Header().Set("Set-Cookie", "a=b"); r.URL.Path == "/login" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
+		if r.URL.Path == logstream.Path {
+			w.WriteHeader(http.StatusTeapot) // the stream repeats the text of a rejection
+		}
 		fmt.Fprintf(w, `{"Node":"forged","peer":"forged","source":%q}`, fmt.Sprint("echo", r.Header))
 	})
 	var servers sync.WaitGroup
@@ -121,6 +125,10 @@ func TestConfinedMemberGetsNoTokenAndCannotServePages(t *testing.T) {
 			path == all && strings.Contains(got.body, "forged") {
 			t.Errorf("%s: got %v", path, got)
 		}
+	}
+	logs := p.sendAsAdmin(fmt.Sprintf(`POST %s {"files":[{"agent":%q,"path":"stdout"}]}`, logstream.Path, s.ID()))
+	if !strings.Contains(logs.body, "principal=") || strings.Contains(logs.body, p.adminToken) {
+		t.Errorf("the request for logs needs a voucher instead of the token: got %v", logs)
 	}
 	for _, n := range p.peers.Nodes(ctx).Nodes {
 		if n.Confined == n.Self {

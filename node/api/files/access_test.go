@@ -26,7 +26,7 @@ func TestViewerCannotReadOtherFilesThroughLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	rules := (*acl.Rules)(nil).WithUsers(acl.Grants{"v": {Role: acl.Viewer}})
-	viewer := &Files{sandboxes: oneSandbox(dir), rules: rules, principal: "v"}
+	viewer := &Files{sandboxes: oneSandbox(dir), rules: rules, principal: "v", watcher: &watcher{}}
 	admin := &Files{sandboxes: oneSandbox(dir), rules: rules, principal: acl.Root}
 	for name, want := range map[string]bool{
 		"stdout": true, "tasks/t/stdout": true, "stdout.link": false, "tasks/link": false, "tasks/key": false,
@@ -38,6 +38,16 @@ func TestViewerCannotReadOtherFilesThroughLinks(t *testing.T) {
 		}
 		if c, err := viewer.ReadOutput(name, 0, make([]byte, 1)); (c.N > 0) != want {
 			t.Errorf("ReadOutput(%s): %v, want allowed = %v", name, err, want)
+		}
+		if _, err := viewer.OutputSamples(name); (err == nil) != want {
+			t.Errorf("OutputSamples(%s): %v, want allowed = %v", name, err, want)
+		}
+		stop, err := viewer.WatchOutput(name, func() {})
+		if err == nil {
+			stop()
+		}
+		if (err == nil) != want {
+			t.Errorf("WatchOutput(%s): %v, want allowed = %v", name, err, want)
 		}
 		if _, _, err := admin.Read(name, 0, nil); err != nil {
 			t.Errorf("Read(%s) as an admin: %v", name, err)
