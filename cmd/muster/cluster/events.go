@@ -25,6 +25,9 @@ const (
 	pollMargin   = 15 * time.Second // how late the response to a long poll may be
 )
 
+var errNoHistory = errors.New("the node or the leader runs a release that has no history of events: " +
+	"upgrade them, or use --raw or `muster cluster audit`")
+
 // eventOptions are the flags of `muster cluster events`.
 type eventOptions struct {
 	since, until          cli.TimeValue
@@ -87,6 +90,9 @@ func (o *eventOptions) run(c *cobra.Command, nodes *client.Client) error {
 		// 0.7.0 has no history, and ACLs can hide it. The raw stream is filtered instead.
 		output.Notef(c, "The history is not available, so this is the stream of --raw: %v", err)
 		return printRawEvents(c, nodes)
+	}
+	if cli.HasStatus(err, http.StatusNotFound) { // 0.7.0
+		return errNoHistory
 	}
 	if err != nil {
 		return fmt.Errorf("failed to read the events: %w", err)

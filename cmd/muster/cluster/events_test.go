@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -46,5 +47,22 @@ func TestEventsAreFollowedWithOneRequestEach(t *testing.T) {
 	}
 	if strings.Count(out.String(), "node one") != 2 || !strings.HasSuffix(out.String(), "event 2\n") {
 		t.Errorf("got %q", out.String())
+	}
+}
+
+func TestEventSearchNamesAnOldRelease(t *testing.T) {
+	s := httptest.NewServer(http.NotFoundHandler())
+	defer s.Close()
+	nodes, err := client.New(client.Config{Address: s.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := eventsCommand()
+	c.SetContext(t.Context())
+	if err := c.Flags().Set("since", "1h"); err != nil {
+		t.Fatal(err)
+	}
+	if err := new(eventOptions).run(c, nodes); !errors.Is(err, errNoHistory) {
+		t.Errorf("got %v, want %v", err, errNoHistory)
 	}
 }
