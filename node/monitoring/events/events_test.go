@@ -22,7 +22,6 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -43,7 +42,6 @@ type rig struct {
 func runRig(t *testing.T, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, log: featuretest.NewLog(), end: func() {}}
-		r.must(featuretest.Leading(t, r.log).Current().Commit(t.Context(), registry.RaiseFormatOp(gate.Current)))
 		r.log.State.PutMember(&registry.AdmitMember{PeerId: new(firstPeer), Name: new("one")})
 		r.log.State.PutMember(&registry.AdmitMember{PeerId: new(secondPeer), Name: new("two")})
 		r.log.Before = func(*registry.Op) error {

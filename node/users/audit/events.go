@@ -40,16 +40,12 @@ func (e EventInfo) Share() string {
 // IsEvent reports whether the record describes an event instead of a request.
 func (r Record) IsEvent() bool { return r.Event.Kind != "" }
 
-// AppendEvents is Append for events. It discards them until the upgrade is finished, because 0.7.0 would list them as
-// requests without a user, and delete real requests to make space for them.
+// AppendEvents is Append for events.
 func (l *Log) AppendEvents(ctx context.Context, records []Record) error {
 	if len(records) > MaxBatch {
 		return errBatchTooLarge
 	}
 	return l.update(ctx, func(tx *feature.Tx[Record], x *index) {
-		if !l.terms.Current().UpgradeFinished() {
-			return
-		}
 		arrival := x.nextArrival(time.Now())
 		for i, r := range records {
 			if x.ids[r.ID] {

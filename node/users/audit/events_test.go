@@ -8,8 +8,6 @@ import (
 
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestNodeCannotReportAnEvent(t *testing.T) {
@@ -29,33 +27,8 @@ func TestNodeCannotReportAnEvent(t *testing.T) {
 	}
 }
 
-func finishUpgrade(t *testing.T, terms feature.TermSource) {
-	t.Helper()
-	if err := terms.Current().Commit(t.Context(), registry.RaiseFormatOp(gate.Current)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestEventsAreStoredOnlyAfterTheUpgradeIsFinished(t *testing.T) {
-	terms := featuretest.Leading(t, featuretest.NewLog())
-	l := NewLog(terms)
-	appendEvent := func(wantStored int) {
-		t.Helper()
-		if err := l.AppendEvents(t.Context(), []Record{{ID: "a", Event: EventInfo{Kind: "node"}}}); err != nil {
-			t.Fatal(err)
-		}
-		if stored, err := l.table.List(); err != nil || len(stored) != wantStored {
-			t.Fatalf("got %v, %v, want %d records", stored, err, wantStored)
-		}
-	}
-	appendEvent(0)
-	finishUpgrade(t, terms)
-	appendEvent(1)
-}
-
 func TestPositionsIncreaseAfterAClockWasAhead(t *testing.T) {
 	terms := featuretest.Leading(t, featuretest.NewLog())
-	finishUpgrade(t, terms)
 	if err := NewLog(terms).update(t.Context(), func(tx *feature.Tx[Record], x *index) {
 		appendRecords(tx, x, []Record{{ID: "first"}}, time.Now().Add(time.Hour))
 	}); err != nil {

@@ -28,9 +28,9 @@ type Record struct {
 	// Unverified means that a confined member has reported the record. Only Node is certain.
 	Unverified bool `json:"unverified,omitempty"`
 
-	// Only the leader sets these fields.
+	// Only the leader sets these fields. 0.7.0 lists an event as a request.
 	Names string    `json:"names,omitempty" since:"8,optional"` // of the IDs in Action and Target, as a URL's query
-	Event EventInfo `json:"event,omitzero" since:"8"`
+	Event EventInfo `json:"event,omitzero" since:"8,optional"`
 
 	session sessionPart
 }
