@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"muster/node/api/apitls"
+	"muster/node/api/logstream"
 	"muster/node/users"
 )
 
@@ -119,6 +120,9 @@ func TestRolesByRoute(t *testing.T) {
 		}
 		path := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern[strings.Index(pattern, "/"):], "one")
 		for _, method := range []string{"POST ", "PUT ", "PATCH ", "DELETE "} {
+			if method+path == "POST "+logstream.Path { // it only reads, but its request is too large for a URL
+				continue
+			}
 			if code, text := send(tokens["V"], method+path, ""); code != http.StatusForbidden && path != apitls.RootsPath {
 				t.Errorf("%s%s as a viewer: got %d %.100s, want 403", method, path, code, text)
 			}
