@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -106,6 +107,15 @@ func (n *watchingNode) wantProblems(want ...string) {
 }
 
 func TestNodeFollowsSecretsAndKeepsTheLastGoodOnes(t *testing.T) {
+	var diskFull atomic.Bool
+	t.Cleanup(func() { writeFile = durable.WriteFile })
+	writeFile = func(path string, data []byte, mode fs.FileMode) error {
+		if diskFull.Load() {
+			return &fs.PathError{Op: "write", Path: "temporary", Err: syscall.ENOSPC}
+		}
+		return durable.WriteFile(path, data, mode)
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeader(t, map[string]route.CertificateSource{"a.test": "secret"})
 		protected := route.Route{Host: "a.test", Certificate: "secret"}
@@ -142,10 +152,7 @@ func TestNodeFollowsSecretsAndKeepsTheLastGoodOnes(t *testing.T) {
 		}
 
 		// A full disk must not preserve a removed password.
-		t.Cleanup(func() { writeFile = durable.WriteFile })
-		writeFile = func(string, []byte, fs.FileMode) error {
-			return &fs.PathError{Op: "write", Path: "temporary", Err: syscall.ENOSPC}
-		}
+		diskFull.Store(true)
 		setPasswords := func(text string) {
 			change(func(s Secrets) {
 				s.AddCertificate("a.test", pair)
@@ -155,7 +162,7 @@ func TestNodeFollowsSecretsAndKeepsTheLastGoodOnes(t *testing.T) {
 		setPasswords("third")
 		want(pair, "")
 		n.wantProblems(PasswordsFile+": no space left", "deny all requests: this node failed to save")
-		writeFile = durable.WriteFile
+		diskFull.Store(false)
 		setPasswords("second")
 		want(pair, "second")
 
