@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 )
 
 // Last is the commit of the last release. Change it after each release.
@@ -14,6 +15,9 @@ const Last = "47697a7bc"
 
 // ErrNoHistory means that the sources are a shallow clone or an archive.
 var ErrNoHistory = errors.New("the repository does not contain this commit: run `git fetch --unshallow`")
+
+// building keeps parallel tests from compiling the same release, which takes minutes with an empty cache.
+var building sync.Mutex
 
 // Binary returns BinaryOf the last release. The variable MUSTER_EARLIER selects another binary.
 func Binary(ctx context.Context, root string) (string, error) {
@@ -30,6 +34,9 @@ func BinaryOf(ctx context.Context, root, commit string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
+	building.Lock()
+	defer building.Unlock()
 	if _, err := os.Stat(binary); err == nil {
 		return binary, nil
 	}
