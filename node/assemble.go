@@ -264,7 +264,8 @@ func (n *Node) assembleApplications() (err error) {
 		IsConfined: n.peers.IsConfined, Members: func() []browse.Member { return n.reports.Members() },
 		Definitions: func(ctx context.Context) (map[string]*definition.App, error) { return n.services.Definitions(ctx) },
 	})
-	if n.services, err = builtin.New(builtin.Config{
+	n.services = builtin.New(builtin.Config{
+		Gateway:      n.gateway,
 		Shares:       n.master.Shares,
 		AwaitedNodes: n.rewinds.AwaitedNodes,
 		CheckTask:    precheck.Task,
@@ -276,9 +277,7 @@ func (n *Node) assembleApplications() (err error) {
 		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue, OnServiceChange: n.trackDeletions,
 		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
 		UsageHistory: n.usage.History, Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
-	}); err != nil {
-		return err
-	}
+	})
 	n.results = results.New(results.Config{
 		Self: string(n.mesh.ID()), Client: n.forwarder, Jobs: n.services.Jobs, PeerOf: n.peerOfAgent, Dial: n.dialResults,
 		Pace: n.images.Pace, Sandbox: n.agent.Sandbox,

@@ -84,7 +84,6 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error {
 		return n.serveMembers(ctx, feature.Services, peers.ServicesProtocol, peers.MaxServicesConns)
 	})
-	g.Go(func() error { return n.services.Serve(ctx, n.gateway) })
 	g.Go(func() error { return n.tls.Run(ctx) })
 	localUsers := api.LocalUsers{UIDs: uids, UserOf: ports.User, Caller: n.caller}
 	serveClients := func(l net.Listener, h http.Handler, maxConns int) error {

@@ -326,8 +326,7 @@ func (g *Gateway) sendCall(ctx context.Context, c *inflight, bound int, message 
 // leaderWait.
 func (g *Gateway) whenConnected(ctx context.Context, do func() error) error {
 	g.markUsed()
-	ctx, cancel := context.WithTimeoutCause(ctx, leaderWait, ErrNoLeader)
-	defer cancel()
+	var timeout <-chan time.Time // most calls never wait, and need no timer
 	for {
 		g.mu.Lock()
 		if g.connected && do() == nil {
@@ -336,8 +335,13 @@ func (g *Gateway) whenConnected(ctx context.Context, do func() error) error {
 		}
 		turned := g.connectionChanged
 		g.mu.Unlock()
+		if timeout == nil {
+			timeout = time.After(leaderWait)
+		}
 		select {
 		case <-turned:
+		case <-timeout:
+			return ErrNoLeader
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

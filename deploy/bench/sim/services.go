@@ -16,9 +16,6 @@ import (
 
 	"muster/consensus"
 	"muster/consensus/elect"
-	"muster/node/api"
-	"muster/node/api/masterapi"
-	"muster/node/client"
 	"muster/node/feature"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/jobs/metronome"
@@ -30,7 +27,6 @@ import (
 	"muster/node/link"
 	"muster/node/master"
 	"muster/offers"
-	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
@@ -141,17 +137,12 @@ func (r *ServicesRun) Lead() error {
 	}}, r.quorum, nil)
 	up := link.NewUplink("n", "gateway/1", fixed{link.Leadership{Peer: "n", Term: r.term}}, nil, m.GatewayAcceptor(), nil)
 	gateway := gateway.New(up, func(link.Position) {}, nil)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	node, err := client.New(client.Config{Address: listener.Addr().String()})
-	if err != nil {
-		return errors.Join(err, listener.Close())
+	subscribe := func(ctx context.Context, info *mesos.FrameworkInfo) (runner.Session, error) {
+		return gateway.SubscribeLocal(ctx, info)
 	}
 	var events *marathon.API
-	l.run = newRunner(r, node, services.Store, services.New, func(list []services.Event) { events.Publish(list) })
-	l.jobs = newRunner(r, node, jobs.Store, jobs.New, nil)
+	l.run = newRunner(r, subscribe, services.Store, services.New, func(list []services.Event) { events.Publish(list) })
+	l.jobs = newRunner(r, subscribe, jobs.Store, jobs.New, nil)
 	l.jobAPI = feature.NewMux(metronome.Routes(l.jobs, metronome.Config{})...)
 	events = marathon.New(l.run, marathon.Config{Leader: "n:5050", Port: 5050})
 	l.api = feature.NewMux(events.Routes()...)
@@ -163,9 +154,6 @@ func (r *ServicesRun) Lead() error {
 		time.Sleep(time.Millisecond)
 	}
 	l.running.Go(func() { _ = up.Run(ctx, gateway) }) // runs until the leader is replaced
-	l.running.Go(func() {
-		_ = api.Serve(ctx, listener, masterapi.NewInProcess(gateway, acl.BuiltInPrincipal), 100, nil, nil) // runs until the leader is replaced
-	})
 	term, end := feature.NewTerms(r.quorum, func(time.Duration, error) {}).Begin(ctx, r.term)
 	l.running.Go(func() { <-ctx.Done(); end() })
 	l.run.Lead(term)
@@ -183,7 +171,7 @@ func (r *ServicesRun) Lead() error {
 
 // newRunner returns a runner that stores a scheduler's state in the quorum. publish may be nil.
 func newRunner[C runner.Core[E], E any](
-	r *ServicesRun, node *client.Client, store string,
+	r *ServicesRun, subscribe runner.SubscribeFunc, store string,
 	load func([32]byte, map[string][]byte, placement.Policy) (C, error), publish func([]E),
 ) *runner.Runner[C, E] {
 	if publish == nil {
@@ -191,7 +179,7 @@ func newRunner[C runner.Core[E], E any](
 	}
 	seed := [32]byte{byte(r.term)}
 	return runner.New(runner.Config[C, E]{
-		Store: store, Node: node, Publish: publish,
+		Store: store, Subscribe: subscribe, Publish: publish,
 		New: func(entries map[string][]byte) (C, error) {
 			return load(seed, entries, placement.Policy{Cluster: placement.EmptyCluster{}})
 		},

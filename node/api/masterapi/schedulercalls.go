@@ -58,12 +58,3 @@ func streamID(r *http.Request) *string {
 	}
 	return new(r.Header.Get(streamHeader))
 }
-
-// NewInProcess returns the scheduler API for a framework that runs in this process, which needs no credentials.
-func NewInProcess(g *gateway.Gateway, principal string) http.Handler {
-	mux := api.NewRouter()
-	mux.Endpoint("POST /api/v1/scheduler", feature.ClusterDeployers, (&masterAPI{gateway: g}).scheduler)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mux.ServeHTTP(w, feature.WithPrincipal(r, principal))
-	})
-}

@@ -26,7 +26,7 @@ func (b *Schedulers) newKubernetes() *clusters.Feature {
 
 func (b *Schedulers) newController(term *feature.Term, def spec.Cluster, access clusters.Access) clusters.Controller {
 	return controller.New(controller.Config{
-		Cluster: def, Store: clusters.Store + "/" + def.Name, Term: term, Node: b.client,
+		Cluster: def, Store: clusters.Store + "/" + def.Name, Term: term, Subscribe: b.subscribe,
 		APIServer: access.APIServer, SignNode: access.SignNode, Log: b.cfg.Log.With("cluster", def.Name),
 		// Pods cannot opt in, so the default mode does not expose them to evictions.
 		Revocable: b.cfg.Settings.Oversubscription != "auto" || b.cfg.Settings.Reclaim,

@@ -7,12 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
-	"muster/node/api"
-	"muster/node/api/masterapi"
 	"muster/node/apitypes"
-	"muster/node/client"
 	"muster/node/config"
 	"muster/node/feature"
 	"muster/node/frameworks/groups"
@@ -59,12 +55,13 @@ type Config struct {
 
 	OnServiceChange func(services.Change) // receives the changes that users request; may be nil
 
-	Mesh   *p2p.Mesh
-	Peers  *peers.Peers
-	Client feature.Client
-	Terms  *feature.Terms
-	Quorum Quorum
-	Views  *link.Views
+	Mesh    *p2p.Mesh
+	Peers   *peers.Peers
+	Client  feature.Client
+	Terms   *feature.Terms
+	Quorum  Quorum
+	Views   *link.Views
+	Gateway *gateway.Gateway
 
 	Network   Network
 	Secrets   *secrets.Feature
@@ -130,8 +127,6 @@ type Schedulers struct {
 	Projects   *projectapi.Feature
 
 	cfg           Config
-	local         *pipe          // connects the schedulers to this node's gateway
-	client        *client.Client // uses local
 	registrations registrations
 	volumeChecks  feature.MemberLimit
 	exposed       *feature.Table[exposed.Service]
@@ -144,13 +139,8 @@ type Schedulers struct {
 }
 
 // New returns the Schedulers. It starts nothing.
-func New(cfg Config) (b *Schedulers, err error) {
-	b = &Schedulers{cfg: cfg, local: newPipe()}
-	// There is no other node to switch to, so tolerate a busy leader.
-	local := client.Config{Address: "127.0.0.1", Transport: b.local.transport(), Silence: 75 * time.Second}
-	if b.client, err = client.New(local); err != nil {
-		return nil, err
-	}
+func New(cfg Config) *Schedulers {
+	b := &Schedulers{cfg: cfg}
 	b.Groups = groups.New(groups.Config{
 		Shares: cfg.Shares, Demand: b.demand, Hostname: b.hostname,
 		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
@@ -170,7 +160,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 		Routes:      func() []feature.Route { return slices.Concat(b.Marathon.Routes(), b.jobRoutes(), cfg.Secrets.Routes()) },
 		CheckLimits: b.checkProjectLimits,
 	})
-	return b, nil
+	return b
 }
 
 func newRunner[C runner.Core[E], E any](
@@ -178,7 +168,7 @@ func newRunner[C runner.Core[E], E any](
 	restore func([32]byte, map[string][]byte, placement.Policy) (C, error), publish func([]E),
 ) *runner.Runner[C, E] {
 	return runner.New(runner.Config[C, E]{
-		Store: store, Node: b.client, Log: b.cfg.Log, Publish: publish,
+		Store: store, Subscribe: b.subscribe, Log: b.cfg.Log, Publish: publish,
 		New: func(entries map[string][]byte) (C, error) {
 			var seed [32]byte
 			_, _ = rand.Read(seed[:]) // never fails
@@ -187,12 +177,8 @@ func newRunner[C runner.Core[E], E any](
 	})
 }
 
-// maxConnections limits the schedulers' connections to the gateway.
-const maxConnections = 1024
-
-// Serve serves the scheduler API of this node's gateway to the schedulers until ctx is canceled.
-func (b *Schedulers) Serve(ctx context.Context, g *gateway.Gateway) error {
-	return api.Serve(ctx, b.local, masterapi.NewInProcess(g, acl.BuiltInPrincipal), maxConnections, nil, b.cfg.Log)
+func (b *Schedulers) subscribe(ctx context.Context, info *mesos.FrameworkInfo) (runner.Session, error) {
+	return b.cfg.Gateway.SubscribeLocal(ctx, info)
 }
 
 // Lead runs the schedulers until the term ends.

@@ -1,23 +1,16 @@
 package runner
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"muster/node/client"
 	"muster/node/feature/featuretest"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/recordio"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -38,28 +31,24 @@ func (c *busy) Problems() []driver.Problem {
 	return []driver.Problem{{ID: "/bad", Reason: "invalid role"}}
 }
 
-// rejecter is a fake node that rejects every subscription. The string value is the error message.
-type rejecter string
+// rejecter is a Session whose subscription is rejected.
+type rejecter struct {
+	Session
+	message string
+}
 
-func (message rejecter) RoundTrip(*http.Request) (*http.Response, error) {
-	event, err := proto.Marshal(&scheduler.Event{
-		Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: new(string(message))},
-	})
-	return &http.Response{
-		StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(recordio.Append(nil, event))),
-		Header: http.Header{"Content-Type": {string(client.Protobuf)}, client.StreamHeader: {"stream"}},
-	}, err
+func (rejecter) Close(error) {}
+
+func (r rejecter) Next(context.Context) ([]*scheduler.Event, error) {
+	return []*scheduler.Event{{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: &r.message}}}, nil
 }
 
 // leadRejected starts a Runner as the leader, rejects all its subscriptions, and calls test.
 func leadRejected(t *testing.T, message string, test func(*testing.T, *Runner[*busy, string])) {
 	synctest.Test(t, func(t *testing.T) {
-		node, err := client.New(client.Config{Address: "127.0.0.1", Format: client.Protobuf, Transport: rejecter(message)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		subscribe := func(context.Context, *mesos.FrameworkInfo) (Session, error) { return rejecter{message: message}, nil }
 		r := New(Config[*busy, string]{
-			Store: "busy", Node: node,
+			Store: "busy", Subscribe: subscribe,
 			New: func(map[string][]byte) (*busy, error) { return &busy{}, nil },
 		})
 		ctx, stop := context.WithCancel(t.Context())

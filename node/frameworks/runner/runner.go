@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"muster/isolate/lib/backoff"
-	"muster/node/client"
 	"muster/node/feature"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
@@ -36,11 +35,11 @@ type Core[E any] interface {
 
 // Config configures a Runner. All fields except Log are required.
 type Config[C Core[E], E any] struct {
-	Store   string                                     // the registry store that holds the Core's entries
-	New     func(entries map[string][]byte) (C, error) // restores the Core
-	Node    *client.Client                             // client of the node at which the framework subscribes
-	Publish func([]E)                                  // receives the Core's events; must not block
-	Log     *slog.Logger
+	Store     string                                     // the registry store that holds the Core's entries
+	New       func(entries map[string][]byte) (C, error) // restores the Core
+	Subscribe SubscribeFunc
+	Publish   func([]E) // receives the Core's events; must not block
+	Log       *slog.Logger
 }
 
 // frameworkKey is the key of the framework ID among the Core's entries.
@@ -196,7 +195,7 @@ func (r *Runner[C, E]) runCore(ctx context.Context, term *feature.Term) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		if id != "" || !core.Idle() { // an existing framework may still have tasks that must be killed
+		if !f.begun && (id != "" || !core.Idle()) { // an existing framework may still have tasks that must be killed
 			f.begin(ctx, core.Framework())
 		}
 		select {

@@ -12,7 +12,6 @@ import (
 
 	"muster/isolate/lib/backoff"
 	"muster/node/apitypes"
-	"muster/node/client"
 	"muster/node/feature"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/exposure"
@@ -36,7 +35,7 @@ type Config struct {
 	Cluster   spec.Cluster
 	Store     string // the registry store of this cluster's scheduler
 	Term      *feature.Term
-	Node      *client.Client    // the node at which the framework subscribes
+	Subscribe runner.SubscribeFunc
 	APIServer http.RoundTripper // reaches Cluster.APIServer() as an administrator
 	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
 	Log       *slog.Logger
@@ -108,7 +107,7 @@ func New(cfg Config) *Controller {
 	})
 	c.tenancy = tenancy.New(tenancy.Config{API: c.api, Cluster: c.definition, Environment: c.tenancyEnvironment})
 	c.runner = runner.New(runner.Config[*kubernetes.Scheduler, kubernetes.Effect]{
-		Store: cfg.Store, Node: cfg.Node, Log: cfg.Log, New: c.restore, Publish: c.publish,
+		Store: cfg.Store, Subscribe: cfg.Subscribe, Log: cfg.Log, New: c.restore, Publish: c.publish,
 	})
 	return c
 }

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -10,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/node/client"
 	"muster/node/feature/featuretest"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
@@ -18,6 +18,7 @@ import (
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/offers/acl"
+	"muster/offers/mesos"
 )
 
 // newAPI starts a scheduler as the leader, without any offers, and returns its API.
@@ -53,13 +54,11 @@ func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 func startAPIWithPolicy(t testing.TB, initial map[string][]byte, policy placement.Policy) (api *API, stop func()) {
 	policy.MinReadyTime = 10 * time.Second
 	leads := make(chan struct{})
-	offline := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("there is no cluster") })
-	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: offline})
-	if err != nil {
-		t.Fatal(err)
+	offline := func(context.Context, *mesos.FrameworkInfo) (runner.Session, error) {
+		return nil, errors.New("there is no cluster")
 	}
 	run := runner.New(runner.Config[*services.Scheduler, services.Event]{
-		Store: services.Store, Node: node, Publish: func(list []services.Event) { api.Publish(list) },
+		Store: services.Store, Subscribe: offline, Publish: func(list []services.Event) { api.Publish(list) },
 		New: func(map[string][]byte) (*services.Scheduler, error) {
 			close(leads)
 			return services.New([32]byte{}, initial, policy)
@@ -123,10 +122,6 @@ func inScheduler(t testing.TB, api *API, f func(s *services.Scheduler, now time.
 		t.Fatal(err)
 	}
 }
-
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // Marathon clients depend on the status codes, and on certain words and fields in the responses.
 func TestResponses(t *testing.T) {
