@@ -77,7 +77,7 @@ type API struct {
 
 // New returns the Marathon API for the scheduler of the given runner.
 func New(run *Runner, info Config) *API {
-	return &API{run: run, info: info, events: newStream()}
+	return &API{run: run, info: info, events: &stream{}}
 }
 
 func refuse(code int, format string, args ...any) error {

@@ -196,7 +196,7 @@ func TestResponses(t *testing.T) {
 
 // A client that reconnects receives the events that it missed.
 func TestEventsAreReplayed(t *testing.T) {
-	s := newStream()
+	s := &stream{}
 	s.add("a", map[string]any{})
 	s.add("b", map[string]any{})
 	all, _, _ := s.after(0)

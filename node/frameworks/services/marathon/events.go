@@ -28,20 +28,37 @@ const (
 // its stream after a failover.
 type stream struct {
 	mu      sync.Mutex
-	events  []event
+	events  []*event
 	dropped int64         // the ID of the newest event that was evicted
-	changed chan struct{} // closed at the next event
+	changed chan struct{} // closed at the next event; nil while no client waits
 }
 
+// event is encoded when the first client needs it, because most events have no reader.
 type event struct {
 	id      int64
 	kind    string
-	service string                 // the one service that the event is about, or ""
-	data    func() ([]byte, error) // encodes the event when the first client needs it
-	masked  func() ([]byte, error) // like data, for the clients that get masked definitions
+	service string // the one service that the event is about, or ""
+	time    time.Time
+	fields  func() map[string]any
+	masked  *event // replaces the event for the clients that get masked definitions; may be nil
+
+	once sync.Once
+	data []byte
+	err  error
 }
 
-func newStream() *stream { return &stream{changed: make(chan struct{})} }
+func (e *event) encode(masks bool) ([]byte, error) {
+	if masks && e.masked != nil {
+		return e.masked.encode(false)
+	}
+	e.once.Do(func() {
+		fields := e.fields()
+		fields["eventType"] = e.kind
+		fields["timestamp"] = definition.Timestamp(e.time)
+		e.data, e.err = json.Marshal(fields)
+	})
+	return e.data, e.err
+}
 
 // add appends an event. The fields must not be modified afterwards.
 func (s *stream) add(kind string, fields map[string]any) {
@@ -50,37 +67,27 @@ func (s *stream) add(kind string, fields map[string]any) {
 }
 
 // addLazily appends an event whose fields are computed only when the event is sent to a client.
-func (s *stream) addLazily(kind, service string, compute func() map[string]any) {
-	now := time.Now()
-	data := sync.OnceValues(func() ([]byte, error) { return encodeEvent(kind, now, compute()) })
-	s.append(now, event{kind: kind, service: service, data: data, masked: data})
+func (s *stream) addLazily(kind, service string, fields func() map[string]any) {
+	s.append(&event{kind: kind, service: service, time: time.Now(), fields: fields})
 }
 
 // addDefinition appends an event that has an app's definition in the field appDefinition.
 func (s *stream) addDefinition(kind string, fields map[string]any, app *definition.App) {
-	now := time.Now()
-	encode := func(app *definition.App) ([]byte, error) {
+	with := func(app *definition.App) map[string]any {
 		all := maps.Clone(fields)
 		all["appDefinition"] = app
-		return encodeEvent(kind, now, all)
+		return all
 	}
-	s.append(now, event{
-		kind:   kind,
-		data:   sync.OnceValues(func() ([]byte, error) { return encode(app) }),
-		masked: sync.OnceValues(func() ([]byte, error) { return encode(app.Masked()) }),
-	})
-}
-
-func encodeEvent(kind string, at time.Time, fields map[string]any) ([]byte, error) {
-	fields["eventType"], fields["timestamp"] = kind, definition.Timestamp(at)
-	return json.Marshal(fields)
+	e := &event{kind: kind, time: time.Now(), fields: func() map[string]any { return with(app) }}
+	e.masked = &event{kind: kind, time: e.time, fields: func() map[string]any { return with(app.Masked()) }}
+	s.append(e)
 }
 
 // append assigns an event its ID, and notifies the clients.
-func (s *stream) append(now time.Time, e event) {
+func (s *stream) append(e *event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.id = now.UnixNano()
+	e.id = e.time.UnixNano()
 	if n := len(s.events); n > 0 {
 		e.id = max(e.id, s.events[n-1].id+1)
 	}
@@ -90,16 +97,21 @@ func (s *stream) append(now time.Time, e event) {
 		s.dropped = s.events[extra-1].id
 		s.events = slices.Delete(s.events, 0, extra)
 	}
-	close(s.changed)
-	s.changed = make(chan struct{})
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
 }
 
 // after returns the events that follow the given event ID, and a channel that is closed when another event is added.
 // The result ok is false if some of the requested events have been evicted.
-func (s *stream) after(id int64) (list []event, more <-chan struct{}, ok bool) {
+func (s *stream) after(id int64) (list []*event, more <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, _ := slices.BinarySearchFunc(s.events, id+1, func(e event, id int64) int { return int(min(max(e.id-id, -1), 1)) })
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	at, _ := slices.BinarySearchFunc(s.events, id+1, func(e *event, id int64) int { return cmp.Compare(e.id, id) })
 	return slices.Clone(s.events[at:]), s.changed, id >= s.dropped
 }
 
@@ -151,26 +163,36 @@ func (a *API) publishInstance(e services.Event) {
 		a.publishCondition(i, "UnreachableInactive")
 	case "health_status_changed_event":
 		alive := i.Healthy != nil && *i.Healthy
-		a.events.add(e.Type, map[string]any{
-			"appId": i.Service, "instanceId": i.ID(), "taskId": i.Task, "version": i.Version, "alive": alive,
+		a.events.addLazily(e.Type, i.Service, func() map[string]any {
+			return map[string]any{
+				"appId": i.Service, "instanceId": i.ID(), "taskId": i.Task, "version": i.Version, "alive": alive,
+			}
 		})
-		a.events.add("instance_health_changed_event", map[string]any{
-			"instanceId": i.ID(), "runSpecId": i.Service, "runSpecVersion": i.Version, "healthy": alive,
+		a.events.addLazily("instance_health_changed_event", i.Service, func() map[string]any {
+			return map[string]any{
+				"instanceId": i.ID(), "runSpecId": i.Service, "runSpecVersion": i.Version, "healthy": alive,
+			}
 		})
 	default:
-		t := tasksOf(services.Status{Instances: []services.Instance{*i}})[0]
-		a.events.add(e.Type, map[string]any{
-			"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": e.Message, "appId": i.Service,
-			"host": i.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": i.Version,
+		message := e.Message
+		a.events.addLazily(e.Type, i.Service, func() map[string]any {
+			t := tasksOf(services.Status{Instances: []services.Instance{*i}})[0]
+			return map[string]any{
+				"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": message, "appId": i.Service,
+				"host": i.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": i.Version,
+			}
 		})
-		a.publishCondition(i, condition(i.State))
+		a.publishCondition(i, "")
 	}
 }
 
-func (a *API) publishCondition(i *services.Instance, condition string) {
-	a.events.add("instance_changed_event", map[string]any{
-		"instanceId": i.ID(), "condition": condition, "runSpecId": i.Service, "agentId": i.Agent,
-		"host": i.Host, "runSpecVersion": i.Version,
+// publishCondition reports an instance's condition, which is that of its task unless override is set.
+func (a *API) publishCondition(i *services.Instance, override string) {
+	a.events.addLazily("instance_changed_event", i.Service, func() map[string]any {
+		return map[string]any{
+			"instanceId": i.ID(), "condition": cmp.Or(override, condition(i.State)), "runSpecId": i.Service,
+			"agentId": i.Agent, "host": i.Host, "runSpecVersion": i.Version,
+		}
 	})
 }
 
@@ -312,11 +334,8 @@ func (a *API) streamEvents(w http.ResponseWriter, r *http.Request, last int64) {
 			if last = e.id; len(kinds) > 0 && !slices.Contains(kinds, e.kind) || !g.Covers(e.service) {
 				continue
 			}
-			encode := e.data
-			if a.masks(r) {
-				encode = e.masked
-			}
-			if data, err := encode(); err != nil || !send("id: %d\r\nevent: %s\r\ndata: %s\r\n\r\n", e.id, e.kind, data) {
+			data, err := e.encode(a.masks(r))
+			if err != nil || !send("id: %d\r\nevent: %s\r\ndata: %s\r\n\r\n", e.id, e.kind, data) {
 				return
 			}
 		}
