@@ -45,6 +45,12 @@ func NodeOf(a *mesos.AgentInfo) *Node {
 	return newNode(a.GetId().GetValue(), a.GetHostname(), a.GetDomain(), a.GetAttributes())
 }
 
+// Equal reports whether two nodes have the same properties.
+func (n *Node) Equal(other *Node) bool {
+	return n.Agent == other.Agent && n.Host == other.Host && n.Region == other.Region && n.Zone == other.Zone &&
+		maps.Equal(n.attributes, other.attributes) && maps.Equal(n.typed, other.typed)
+}
+
 // Matcher returns a function that reports whether a definition's constraints allow its first instance on a node.
 func Matcher(a *definition.App) func(*Node) bool {
 	r := &Request{App: a}

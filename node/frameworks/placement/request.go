@@ -53,12 +53,25 @@ func (r *Request) Add(agent string, values map[string]string) {
 	}
 }
 
+// ShareCounts makes a new request use the instances that were added to another one. Add and Remove then change both.
+func (r *Request) ShareCounts(other *Request) {
+	if other.perAgent == nil {
+		other.perAgent = map[string]int{}
+		other.perValue = map[string]map[string]int{}
+	}
+	r.perAgent = other.perAgent
+	r.perValue = other.perValue
+}
+
 // InstancesOn returns how many instances have been added on an agent.
 func (r *Request) InstancesOn(agent string) int { return r.perAgent[agent] }
 
 // Remove is the inverse of Add.
 func (r *Request) Remove(agent string, values map[string]string) {
 	r.perAgent[agent]--
+	if r.perAgent[agent] == 0 {
+		delete(r.perAgent, agent)
+	}
 	for field, value := range values {
 		if r.perValue[field][value]--; r.perValue[field][value] == 0 {
 			delete(r.perValue[field], value)

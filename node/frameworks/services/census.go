@@ -26,6 +26,7 @@ type slot struct {
 type census struct {
 	slots    []*slot // slots by instance index
 	byIndex  map[int]*slot
+	idle     int // number of further slots outside a slotScope; if any is outdated, so is one in the census
 	spare    []*Instance
 	current  []*Instance
 	outdated []*Instance // instances that run an earlier configuration
@@ -55,10 +56,13 @@ func sortByIndex(list []*Instance) []*Instance {
 }
 
 // takeCensus groups a service's instances by the action that they need. The service must have an active definition.
-func (sv *Service) takeCensus(now time.Time) *census {
-	c := &census{byIndex: make(map[int]*slot, len(sv.Instances))}
+func (sv *Service) takeCensus(now time.Time) *census { return sv.censusOf(now, sv.sortedInstances()) }
+
+// censusOf is takeCensus for some instances, which are sorted by index.
+func (sv *Service) censusOf(now time.Time, instances []*Instance) *census {
+	c := &census{byIndex: make(map[int]*slot, len(instances))}
 	extraCanaries := sv.inCanary() && sv.canariesAreExtra()
-	for _, i := range sv.sortedInstances() {
+	for _, i := range instances {
 		if extraCanaries && !i.Spare && sv.isCanary(i) {
 			c.canaries = append(c.canaries, i)
 			continue
@@ -141,14 +145,20 @@ func (sv *Service) availability(i *Instance) int {
 // compareValue sorts instances so that the best instance to kill comes first. It compares, in order: availability,
 // whether the agent is being evacuated, the service's killSelection setting, and the instance index (highest first).
 func (sv *Service) compareValue(a, b *Instance) int {
+	availability := cmp.Compare(sv.availability(a), sv.availability(b))
+	return cmp.Or(availability, cmp.Compare(b.Evacuation, a.Evacuation), sv.compareAge(a, b))
+}
+
+// compareAge is the part of compareValue that does not change while instances run.
+func (sv *Service) compareAge(a, b *Instance) int {
 	age := b.Staged.Compare(a.Staged)
 	if sv.Active.KillSelection == definition.OldestFirst {
 		age = -age
 	}
-	return cmp.Or(
-		cmp.Compare(sv.availability(a), sv.availability(b)), cmp.Compare(b.Evacuation, a.Evacuation),
-		age, cmp.Compare(b.Index, a.Index), cmp.Compare(a.Task, b.Task),
-	)
+	if order := cmp.Or(age, cmp.Compare(b.Index, a.Index)); order != 0 {
+		return order
+	}
+	return cmp.Compare(a.Task, b.Task)
 }
 
 // firstToKill sorts instances by how much their loss affects availability. On a tie it prefers instances that already
@@ -167,11 +177,27 @@ func (c *census) firstToKill(sv *Service, from []*Instance) []*Instance {
 		}
 		return 0
 	}
-	return slices.SortedFunc(slices.Values(from), func(a, b *Instance) int {
-		return cmp.Or(
-			cmp.Compare(sv.availability(a), sv.availability(b)), cmp.Compare(cover(b), cover(a)), sv.compareValue(a, b),
-		)
+
+	type ranked struct {
+		*Instance
+		availability, cover int
+	}
+	list := make([]ranked, len(from))
+	for n, i := range from {
+		list[n] = ranked{i, sv.availability(i), cover(i)}
+	}
+	slices.SortFunc(list, func(a, b ranked) int {
+		order := cmp.Or(a.availability-b.availability, b.cover-a.cover, cmp.Compare(b.Evacuation, a.Evacuation))
+		if order != 0 {
+			return order
+		}
+		return sv.compareAge(a.Instance, b.Instance)
 	})
+	sorted := make([]*Instance, len(list))
+	for n, r := range list {
+		sorted[n] = r.Instance
+	}
+	return sorted
 }
 
 // replacementOf returns the current instance that runs next to one that is being replaced, or nil.

@@ -114,6 +114,7 @@ func (u updater) converge() {
 // refreshInputs prepares everything that the decisions of converge read.
 func (u updater) refreshInputs() {
 	u.forgetDecisions()
+	u.converged = u.now
 
 	// These two replace the definitions and add instances, so they precede all that reads either.
 	u.followVolumes()
@@ -133,6 +134,9 @@ func (u updater) refreshInputs() {
 	if u.scope.basis != u.currentBasis() {
 		u.scope = scope{}
 	}
+	if u.scope.slots != nil {
+		u.widenSlotScope()
+	}
 	u.pruneLayers()
 
 	// Drop the state of a canary, rollout or rebalancing that has ended, so that no later step acts on it.
@@ -142,6 +146,9 @@ func (u updater) refreshInputs() {
 	// Only stable instances let others stop.
 	u.proveInstances()
 }
+
+// hasJustConverged reports whether another reconciliation now would exceed the rate that batching allows.
+func (u updater) hasJustConverged() bool { return u.now.Sub(u.converged).Abs() < u.batchDelay() }
 
 // forgetDecisions clears the results of the previous reconciliation.
 func (c *convergence) forgetDecisions() {
@@ -166,7 +173,7 @@ func (u updater) retireAll() {
 
 // watchInstancesInDoubt polls while a stop may be waiting for a silent node. No event announces that it responds again.
 func (u updater) watchInstancesInDoubt() {
-	if !u.steady && slices.ContainsFunc(inScope(scope{}, u.placed), u.inDoubt) {
+	if !u.steady && slices.ContainsFunc(inScope(u.scope, u.placed), u.inDoubt) {
 		u.awaitsNodes = true
 		u.recheck = driver.Earliest(u.recheck, u.now.Add(agents.PollInterval))
 	}
@@ -182,17 +189,21 @@ func (sv *Service) settled(now time.Time) bool {
 	if sv.Active == nil || len(sv.Instances) < sv.Active.Instances {
 		return false
 	}
-	spare := len(sv.Instances) - sv.Active.Instances
-	for _, i := range sv.Instances { // avoids a census for each status update of a large rollout
-		if !sv.stableOrExited(i) {
-			spare--
-			if spare < 0 {
-				return false
-			}
-		}
+	if b := sv.scope.basis; b.active != sv.Active || b.latest != sv.App || b.neverHealthy != sv.neverHealthy {
+		sv.scope = scope{}
 	}
-	c := sv.takeCensus(now)
-	if len(c.outdated)+len(c.failing)+len(c.stopping) > 0 || len(c.slots) != sv.Active.Instances {
+
+	// These two checks avoid a census for each step of a large update.
+	if sv.scope.slots != nil && sv.hasOutdatedInQueue() {
+		return false
+	}
+	instances := inScope(sv.scope, sv.placed)
+	if len(instances)-countInstances(sv.stableOrExited, instances) > len(sv.Instances)-sv.Active.Instances {
+		return false
+	}
+
+	c := sv.censusInScope(now)
+	if len(c.outdated)+len(c.failing)+len(c.stopping) > 0 || c.countSlots() != sv.Active.Instances {
 		return false
 	}
 	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.stableOrExited) })

@@ -35,7 +35,7 @@ type budget struct {
 func (sv *Service) newBudget(c *census) *budget {
 	if !sv.Active.IsGlobal() {
 		floor, covering := c.floor(sv), countInstances(sv.coversStop, c.outdated)
-		spare := covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
+		spare := c.idle + covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
 		behind := countInstances(sv.isBehind, c.outdated, c.current, c.leaving)
 		return &budget{
 			sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering, behind: behind,
@@ -231,7 +231,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 			replaced++
 		}
 	}
-	missing := max(0, n-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
+	missing := max(0, n-c.idle-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
 	allowed := min(sv.newBudget(c).spare+len(c.failing), limit-underway-missing)
 	if allowed <= 0 && underway == 0 && sv.outOfCapacity(now) && (missing == 0 || len(c.failing) <= limit) {
 		allowed = 1

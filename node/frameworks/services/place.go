@@ -43,7 +43,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	s.evictGoneAgents()
 	s.agentTable.ResetLiveness()
 	for _, o := range b.Offers() {
-		s.agents[o.Node.Agent] = o.Node
+		s.recordOfferedNode(o.Node)
 	}
 	s.storage.PlaceMoves(now, b)
 	waiting := slices.SortedFunc(maps.Values(s.starting), func(a, b *Service) int {
@@ -185,6 +185,7 @@ func (p placer) launchOn(r *placement.Request, o *placement.Offer, sl *slot) err
 	if err := p.batch.Launch(r, o, launch); err != nil {
 		return err
 	}
+	p.occupancies[p.id].recordLaunch(r, sl.index, o.Node)
 	p.addInstance(r.App, sl.index, sl.dormant, o, launch)
 	return nil
 }
@@ -200,26 +201,41 @@ func (p placer) request(a *definition.App, maxRefusals int, forCutOff bool) *pla
 		Refusals: p.refusals, MaxRefusals: maxRefusals, HomeRegion: p.policy.HomeRegion,
 		CheckVolume: p.policy.CheckVolume, Exclude: p.volumeExclusion(a, false),
 	}
+	if !forCutOff && p.mayShareCounts(r) {
+		p.shareCounts(r)
+		return r
+	}
+
 	for _, i := range p.Instances {
-		config := a.VersionInfo.LastConfigChange
-		if p.canaryIndexes != nil { // canaries that replace instances count like the other instances
-			config = p.definitionFor(i.Index).VersionInfo.LastConfigChange
-		}
-		switch {
-		case i.Resident(): // the instance's volumes stay on the agent, even while no task runs
+		if i.Resident() {
 			p.addResident(r, i)
-		case forCutOff && !i.CutOff() && !i.Spare && i.Agent != "" && (i.Dormant || i.Config != config):
-			r.Add(i.Agent, p.constraintValues(i))
-		case i.Phase() != instance.Active:
-		case i.Failing || i.Evacuation >= driver.Maintenance || p.leavesFailedDisk(i) || i.MoveTo != "" ||
-			i.Inactive(p.now, p.Active), i.Config != config:
-			r.Add(i.Agent, nil)
-		default:
-			r.Add(i.Agent, p.constraintValues(i))
+		} else if values, counts := p.occupantValues(i, a, forCutOff); counts {
+			r.Add(i.Agent, values)
 		}
 	}
 	p.addOtherReplicas(r)
 	return r
+}
+
+// occupantValues reports whether a request counts an instance, and returns its values for the constraints, or nil if
+// they ignore it.
+func (p placer) occupantValues(i *Instance, a *definition.App, forCutOff bool) (_ map[string]string, counts bool) {
+	config := a.VersionInfo.LastConfigChange
+	if p.canaryIndexes != nil { // canaries that replace instances count like the other instances
+		config = p.definitionFor(i.Index).VersionInfo.LastConfigChange
+	}
+	switch {
+	case i.Resident(): // the instance's volumes stay on the agent, even while no task runs
+		return p.constraintValues(i), true
+	case forCutOff && !i.CutOff() && !i.Spare && i.Agent != "" && (i.Dormant || i.Config != config):
+		return p.constraintValues(i), true
+	case i.Phase() != instance.Active:
+		return nil, false
+	case i.Failing || i.Evacuation >= driver.Maintenance || p.leavesFailedDisk(i) || i.MoveTo != "" ||
+		i.Inactive(p.now, p.Active), i.Config != config:
+		return nil, true
+	}
+	return p.constraintValues(i), true
 }
 
 // addResident adds an instance with persistent volumes to a request.

@@ -16,7 +16,11 @@ func (u updater) convergeReplicated() replicatedResult {
 	if u.inCanary() && !u.canariesAreExtra() {
 		u.chooseCanaries(u.sortedInstances(), true)
 	}
-	c := u.takeCensus(u.now)
+	c := u.censusInScope(u.now)
+	if c.idle > 0 && c.countSlots() > u.Active.Instances { // any slot may be the one to go
+		u.scope = scope{}
+		c = u.takeCensus(u.now)
+	}
 
 	// Get the set of slots right first, so that nothing is replaced in a slot that is about to go.
 	if u.correctSlots(c) {
@@ -37,8 +41,8 @@ func (u updater) convergeReplicated() replicatedResult {
 
 	// While the service is steady, a status update can adjust these results without another census.
 	inTransition := len(c.outdated) + len(c.failing) + len(c.leaving) + len(c.stopping)
-	u.steady = inTransition == 0 && !u.inCanary() && len(c.slots) <= u.Active.Instances
-	u.unready = u.Active.Instances - countInstances(u.ready, c.current) - c.countCutOff() - len(c.exited)
+	u.steady = inTransition == 0 && !u.inCanary() && c.countSlots() <= u.Active.Instances
+	u.unready = u.Active.Instances - c.idle - countInstances(u.ready, c.current) - c.countCutOff() - len(c.exited)
 
 	// Rebalancing comes last, because it makes the service unsteady again.
 	if u.Rebalancing {
@@ -61,10 +65,10 @@ func (u updater) correctSlots(c *census) bool {
 // killReplaced kills the instances that have been replaced or may be replaced now, and returns a current census.
 func (u updater) killReplaced(c *census) *census {
 	if u.killPredecessors(c) {
-		c = u.takeCensus(u.now)
+		c = u.censusInScope(u.now)
 	}
 	if u.replace(c) {
-		c = u.takeCensus(u.now)
+		c = u.censusInScope(u.now)
 	}
 	return c
 }

@@ -12,7 +12,7 @@ import (
 // scale adjusts a service to the desired instance count by retiring or reusing existing instances. It reports whether
 // it changed anything. It creates no instances; the place method does that later.
 func (u updater) scale(c *census) (changed bool) {
-	extra := len(c.slots) - u.Active.Instances
+	extra := c.countSlots() - u.Active.Instances
 	if extra > 0 {
 		// While the floor is not met, an instance that is in doubt may be one of the last that serve.
 		wait := !u.Active.IsResident() && u.newBudget(c).spare < 0
@@ -32,7 +32,7 @@ func (u updater) scale(c *census) (changed bool) {
 	}
 	limit := 0 // when scaling up, use the lowest free indexes, with or without spare volumes
 	for ; extra < 0; limit++ {
-		if c.byIndex[limit] == nil {
+		if !c.hasSlot(u.Service, limit) {
 			extra++
 		}
 	}

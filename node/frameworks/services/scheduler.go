@@ -93,6 +93,10 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 		s.offers = slices.DeleteFunc(s.offers, func(o *mesos.Offer) bool { return o.GetId().GetValue() == id })
 	case scheduler.Event_SUBSCRIBED:
 		s.offers = nil
+	case scheduler.Event_FAILURE: // the driver no longer relies on the states of the agent's tasks
+		for _, sv := range s.services {
+			sv.addSlotsOn(e.GetFailure().GetAgentId().GetValue())
+		}
 	case scheduler.Event_UPDATE:
 		s.handleStatus(now, e.GetUpdate().GetStatus())
 	}

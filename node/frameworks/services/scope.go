@@ -16,6 +16,7 @@ import (
 // with a ready, current instance affects no decision, except by being counted.
 type scope struct {
 	agents map[string]bool // nil for all of them
+	slots  *slotScope      // replaces agents for a replicated service
 	basis  scopeBasis
 }
 
@@ -38,6 +39,8 @@ func (u updater) currentBasis() scopeBasis {
 // touch records that an instance or layer has entered or left a location, or has changed there.
 func (sv *Service) touch(at instance.Location) {
 	sv.usage.invalidate(at.Index)
+	sv.occupancies[sv.id].invalidate(at.Index)
+	sv.scope.addIndex(at.Index)
 	sv.scope.add(at.Agent)
 	for _, other := range sv.placed.AtIndex[at.Index] {
 		sv.scope.add(other.Agent)
@@ -46,6 +49,9 @@ func (sv *Service) touch(at instance.Location) {
 
 // inScope returns the items on the agents in a scope, in no particular order.
 func inScope[T comparable](sc scope, l instance.Locations[T]) (items []T) {
+	if sc.slots != nil {
+		return atIndexes(sc.slots.indexes, l)
+	}
 	if sc.agents == nil {
 		return slices.AppendSeq(make([]T, 0, len(l.Of)), maps.Keys(l.Of))
 	}
@@ -73,6 +79,10 @@ func (u updater) nodesInScope() (nodes []agents.Member) {
 
 // narrowScope drops the nodes that need no attention after a reconciliation. Waves and recoveries compare all nodes.
 func (u updater) narrowScope() {
+	if u.stage() == stageReplicated {
+		u.narrowSlotScope()
+		return
+	}
 	if u.global == nil || u.App == nil || u.problem != "" || u.inCanary() || u.recoverer.current != nil {
 		u.scope = scope{}
 		return
@@ -93,7 +103,7 @@ func (u updater) narrowScope() {
 			next[l.Agent] = true
 		}
 	}
-	u.scope = scope{next, u.global.basis}
+	u.scope = scope{agents: next, basis: u.global.basis}
 }
 
 func (sv *Service) needsAttention(i *Instance) bool {
@@ -110,6 +120,9 @@ const (
 )
 
 func (sv *Service) scopeSize() int {
+	if sv.scope.slots != nil {
+		return len(sv.scope.slots.indexes)
+	}
 	if sv.scope.agents == nil {
 		return len(sv.Instances)
 	}

@@ -26,7 +26,7 @@ func (u updater) unblockUpdate(c *census) {
 	if due := u.idleSince().Add(placementGrace); u.now.Before(due) && !t.stopsFirst {
 		next = due
 	} else if u.awaitsOnlyOffers() && u.newBudget(c).spare == 0 {
-		u.blocker = u.findBlocker(c)
+		u.blocker = u.findBlocker(u.takeCensus(u.now))
 	}
 	u.recheck = driver.Earliest(u.recheck, next)
 

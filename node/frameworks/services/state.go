@@ -33,6 +33,7 @@ type state struct {
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 	evictAbove      int                        // size of agents that triggers evictGoneAgents
 	agentTable      *agents.Table
+	occupancies     map[string]*occupancy // by service ID
 	obstacleFinder  placement.ObstacleFinder
 	modes
 
@@ -131,6 +132,7 @@ type convergence struct {
 	unready   int     // number of reachable slots without a ready instance; valid only if steady is true
 	deferred  int     // batched changes since the last converge; see convergeSoon
 	timer     *timers.Timer
+	converged time.Time // when converge last ran
 	recheck   time.Time // an additional time at which to reconcile the service; zero if there is none
 
 	global        *globalState    // nil unless the service is global

@@ -276,7 +276,7 @@ func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 		u.volume.ObserveNeverCreated(i)
 	case i.Resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		u.abandon(i)
-	case i.Phase() == instance.Stopping || u.global != nil:
+	case i.Phase() == instance.Stopping, u.global != nil, u.hasJustConverged(): // a single crash does not wait
 		defer u.batchChanges(u.now)()
 		u.suspend(i)
 	default:

@@ -77,7 +77,7 @@ func (u updater) replace(c *census) (killed bool) {
 		}
 	}
 	if b.spent && len(c.failing) > 0 && u.global == nil {
-		c = u.takeCensus(u.now)
+		c = u.censusInScope(u.now)
 	}
 	return u.replaceUnhealthy(c) || b.spent
 }
@@ -139,7 +139,7 @@ func (u updater) killPredecessors(c *census) (killed bool) {
 // many new slots may be created.
 func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	_, ceiling := bounds(sv.Active)
-	room := ceiling
+	room := ceiling - c.idle
 	for _, i := range c.stopping {
 		if i.Spare && !i.Resident() && (i.Config != sv.Active.VersionInfo.LastConfigChange || sv.Active.IsSingleWriter()) {
 			room-- // an outdated instance or a writer without a slot counts toward the instance limit too
@@ -164,6 +164,6 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	for empty < len(open) && open[empty].alive == 0 {
 		empty++
 	}
-	missing = max(min(sv.Active.Instances-len(c.slots), room-empty), 0)
+	missing = max(min(sv.Active.Instances-c.countSlots(), room-empty), 0)
 	return open[:max(min(len(open), room-missing), 0)], missing
 }
