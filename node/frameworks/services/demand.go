@@ -26,7 +26,7 @@ func (sv *Service) updateDemand() {
 	} else if sv.Rebalancing && !sv.rebalancer.moving && sv.App != nil {
 		roles = []string{sv.App.Role}
 	}
-	agents, wants := []string{""}, map[driver.Want]bool{}
+	agents, wants := sv.wantedAgents(), map[driver.Want]bool{}
 	if sv.global != nil {
 		agents = slices.Collect(maps.Keys(sv.global.waiting))
 	}

@@ -28,7 +28,10 @@ func (sv *Service) addOtherReplicas(r *placement.Request) {
 // waits for one round of offers before it shares a node, if a node without replicas has not been offered yet.
 func (p placer) chooseOffer(r *placement.Request) *placement.Offer {
 	o := p.batch.Choose(r)
-	if o == nil || !r.App.IsResident() || r.InstancesOn(o.Node.Agent) == 0 {
+	if o == nil || p.shortlist.exceedsLimit(r, o.Node.Agent) {
+		return nil
+	}
+	if !r.App.IsResident() || r.InstancesOn(o.Node.Agent) == 0 {
 		return o
 	}
 	if p.now.Sub(p.since).Abs() < offerWait && p.expectsOfferWithoutReplicas(r) {

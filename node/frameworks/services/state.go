@@ -33,6 +33,7 @@ type state struct {
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 	evictAbove      int                        // size of agents that triggers evictGoneAgents
 	agentTable      *agents.Table
+	nextCandidate   int                   // see candidateNodes
 	occupancies     map[string]*occupancy // by service ID
 	obstacleFinder  placement.ObstacleFinder
 	modes
@@ -141,6 +142,8 @@ type convergence struct {
 	awaitsNodes   bool            // a stop may be waiting for an instance that is inDoubt
 	blocker       *Instance       // an instance that blocks its own update, and may not stop; see unblockUpdate
 	neverHealthy  bool            // see updateNeverHealthy
+
+	shortlist shortlist
 
 	since    time.Time                    // when the service began to wait for offers
 	wants    map[driver.Want]bool         // the offers that the service is waiting for

@@ -17,6 +17,8 @@ func (u updater) updateWaiting() {
 		u.stopWaiting()
 	case u.starting[u.id] == nil, u.since.After(u.now): // the latter if the clock was set back
 		u.startWaiting()
+	case u.global == nil:
+		u.updateShortlist(false)
 	}
 	u.updateDemand()
 
@@ -48,7 +50,7 @@ func (u updater) startWaiting() {
 	u.demand.Replace(u.wants, nil) // wanting an agent again revives it
 	u.wants = nil
 	if u.global == nil {
-		u.driver.Revive()
+		u.updateShortlist(true)
 	}
 }
 
@@ -56,6 +58,7 @@ func (u updater) stopWaiting() {
 	delete(u.starting, u.id)
 	u.since = time.Time{}
 	u.refusals = nil
+	u.shortlist = shortlist{}
 }
 
 // armTimer sets a timer for the next time that the service must be reconciled even if no event arrives.
