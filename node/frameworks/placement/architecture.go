@@ -41,6 +41,13 @@ func (p Policy) ImageSupport(a *definition.App, pins tasklabel.ImagePins) (all I
 	return all
 }
 
+// Equal reports whether two results of Policy.ImageSupport are the same.
+func (s ImageSupport) Equal(other ImageSupport) bool {
+	return slices.EqualFunc(s, other, func(a, b ImagePlatforms) bool {
+		return a.Image == b.Image && a.Pending == b.Pending && slices.Equal(a.Platforms, b.Platforms)
+	})
+}
+
 // Mismatch returns why a node cannot run one of the images, or "".
 func (s ImageSupport) Mismatch(n *Node) string { return s.MismatchOn(n.Architecture()) }
 

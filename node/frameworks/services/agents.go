@@ -35,7 +35,11 @@ func (s *Scheduler) pollAgents() {
 // markAgentChanged adds an agent to the next reconciliation of the global services.
 func (s *state) markAgentChanged(agent string) {
 	for id := range s.globals {
-		s.services[id].scope.add(agent)
+		if sv := s.services[id]; sv.inRollout() { // the wave may have other members now
+			sv.scope = scope{}
+		} else {
+			sv.scope.add(agent)
+		}
 		s.changed[id] = true
 	}
 }

@@ -53,14 +53,11 @@ func (sv *Service) leavesForArchitecture(agent string) bool {
 	})
 }
 
-// launchObstacle returns a function that reports why a node cannot start a definition although its constraints allow
-// it: the node lacks a device, or has the wrong architecture.
-func (sv *Service) launchObstacle(a *definition.App) func(*placement.Node) string {
-	images := sv.imageSupport(a)
-	return func(n *placement.Node) string {
-		if why := images.Mismatch(n); why != "" {
-			return why
-		}
-		return n.UnavailableDevice(a)
+// launchObstacle returns why a node cannot start a definition although its constraints allow it: the node lacks a
+// device, or has the wrong architecture.
+func launchObstacle(a *definition.App, images placement.ImageSupport, n *placement.Node) string {
+	if why := images.Mismatch(n); why != "" {
+		return why
 	}
+	return n.UnavailableDevice(a)
 }

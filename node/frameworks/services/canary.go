@@ -178,7 +178,7 @@ func (sv *Service) bypassBackoff(now time.Time) {
 }
 
 func (sv *Service) opensCanary() bool {
-	return sv.inCanary() && slices.ContainsFunc(sv.open, func(sl *slot) bool { return sl.canary })
+	return sv.inCanary() && sv.hasOpenSlot(func(sl *slot) bool { return sl.canary })
 }
 
 // readyCanaries returns the number of ready canaries, and when the last one became ready.

@@ -35,6 +35,8 @@ type census struct {
 	stopping []*Instance // instances that are being killed, including spare ones
 	exited   []*Instance // dormant instances that the restart policy keeps stopped
 	canaries []*Instance // canaries that run in addition to the slots; they are in no other list
+
+	unvisited backlogSums // of the nodes of a global service that have no slot here
 }
 
 // sortedInstances returns a service's instances by index and task ID, so that decisions do not depend on map order.
@@ -165,7 +167,9 @@ func (sv *Service) compareAge(a, b *Instance) int {
 // have a replacement, so that every instance index stays in service for as long as possible.
 func (c *census) firstToKill(sv *Service, from []*Instance) []*Instance {
 	if sv.Active.IsGlobal() {
-		slices.SortStableFunc(from, func(a, b *Instance) int { return compareBool(sv.stable(a), sv.stable(b)) })
+		slices.SortStableFunc(from, func(a, b *Instance) int {
+			return cmp.Or(compareBool(sv.stable(a), sv.stable(b)), cmp.Compare(a.Agent, b.Agent))
+		})
 		return from
 	}
 	cover := func(i *Instance) int {

@@ -131,12 +131,7 @@ func (u updater) refreshInputs() {
 	// A global service visits only the nodes in its scope, which holds as long as the inputs common to all nodes stay
 	// the same. neverHealthy is one of them, and pruneLayers is the first step that uses the scope.
 	u.updateNeverHealthy()
-	if u.scope.basis != u.currentBasis() {
-		u.scope = scope{}
-	}
-	if u.scope.slots != nil {
-		u.widenSlotScope()
-	}
+	u.widenScope()
 	u.pruneLayers()
 
 	// Drop the state of a canary, rollout or rebalancing that has ended, so that no later step acts on it.

@@ -42,7 +42,7 @@ func (sv *Service) newBudget(c *census) *budget {
 			rejected: countInstances(sv.servesRejected, c.outdated, c.current, c.leaving),
 		}
 	}
-	b := &budget{sv: sv}
+	b := &budget{sv: sv, excused: c.unvisited.excused}
 	for _, sl := range c.slots {
 		if i := sl.instance(); i != nil && !i.CutOff() && sv.downForUpdate(i) {
 			b.down = append(b.down, i.Host)
@@ -52,9 +52,12 @@ func (sv *Service) newBudget(c *census) *budget {
 		}
 	}
 	floor, _ := bounds(sv.Active)
-	b.spare = max(1, sv.Active.Instances-floor) - len(b.down) + b.excused
+	b.spare = max(1, sv.Active.Instances-floor) - len(b.down) - c.unvisited.down + b.excused
 	return b
 }
+
+// pullWindow returns how many of the ready instances that are next in turn may have their nodes pull.
+func (b *budget) pullWindow() int { return max(b.spare, 0) + pullAhead }
 
 // allows reports whether an instance may stop. For unhealthy ones, see unhealthyToKill.
 func (b *budget) allows(i *Instance, why reason) bool {
@@ -217,7 +220,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 		return 0
 	}
 	n, limit := sv.Active.Instances-len(c.exited), replaceAtOnce(sv.Active.Instances)
-	underway, replaced := len(c.stopping), 0
+	underway, replaced := len(c.stopping)+c.unvisited.underway, 0
 	for _, i := range c.current {
 		if !i.Running() && !sv.Active.IsGlobal() || sv.awaitsHealthCheck(i) {
 			underway++

@@ -2,7 +2,6 @@ package services
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -31,8 +30,10 @@ type globalState struct {
 	wave       waveProgress
 
 	staleValues  map[string]bool // the agents whose NodeValues have changed
-	outOfScope   int             // number of ready, current instances that were not visited
+	outOfScope   int             // number of instances that were not visited
+	slots        []*slot         // those that were visited, until narrowScope has read them
 	basis        scopeBasis
+	images       placement.ImageSupport
 	predecessors map[string]*Instance // the result of that method
 	unawaited    map[string]*Instance // like predecessors, for the volumes that nothing waits for
 }
@@ -45,36 +46,49 @@ func (sl *slot) instance() *Instance {
 	return sl.all[0]
 }
 
+func (g *globalState) skip(host, reason string) {
+	setKey(&g.skipped, reason, append(g.skipped[reason], host))
+}
+
+// matches reports whether the constraints of the active definition allow a node.
+func (sv *Service) matches(n *placement.Node) bool {
+	if sv.matcherFor != sv.Active {
+		sv.matcher = placement.Matcher(sv.Active)
+		sv.matcherFor = sv.Active
+	}
+	return sv.matcher(n)
+}
+
 // convergeGlobal is the part of converge for a global service.
 func (u updater) convergeGlobal() {
 	u.agentTable.Refresh()
+	g := u.enterScope()
+	u.global = g
 	u.skippedAgents = u.agentTable.Unresponsive()
-	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
-	u.global, g.held, g.unresolved = g, map[int]*definition.App{}, map[string]string{}
 	nodes, instances := u.nodesInScope(), u.instancesInScope()
 	g.outOfScope = len(u.Instances) - len(instances)
+	g.images = u.imageSupport(u.Active)
 	byAgent := u.assignAgents(instances)
-	matches := placement.Matcher(u.Active)
-	obstacleOn := u.launchObstacle(u.Active)
-	var slots []*slot // the slots on active agents
-	count := g.outOfScope + len(byAgent)
+	slots := make([]*slot, 0, len(nodes)) // the slots on active agents
+	emptyInBacklog := len(u.scope.backlog.nodes) - u.scope.backlog.sums.instances
+	count := g.outOfScope + emptyInBacklog + len(byAgent)
 	for _, m := range nodes {
 		i := byAgent[m.Agent]
-		obstacle := obstacleOn(m.Node)
+		obstacle := launchObstacle(u.Active, g.images, m.Node)
 		switch {
-		case i == nil && !matches(m.Node):
+		case i == nil && !u.matches(m.Node):
 		case m.State != agents.Active:
-			g.skipped[string(m.State)] = append(g.skipped[string(m.State)], m.Host)
+			g.skip(m.Host, string(m.State))
 		case obstacle != "" && (i == nil || i.Dormant && !u.exited(i)):
-			g.skipped[obstacle] = append(g.skipped[obstacle], m.Host)
+			g.skip(m.Host, obstacle)
 		case i == nil:
 			slots, count = append(slots, &slot{index: instance.NoIndex, agent: m.Agent}), count+1
 		case i.CutOff() && !i.Dormant:
-			g.skipped[string(agents.Unreachable)] = append(g.skipped[string(agents.Unreachable)], m.Host)
+			g.skip(m.Host, string(agents.Unreachable))
 		case i.Evacuation == driver.DiskFailure && i.Phase() == instance.Active:
-			g.skipped["with a failed disk"] = append(g.skipped["with a failed disk"], m.Host)
+			g.skip(m.Host, "with a failed disk")
 		case i.Evacuation != driver.NoEvacuation && i.Phase() == instance.Active: // a replacement could not start
-			g.skipped["in maintenance"] = append(g.skipped["in maintenance"], m.Host)
+			g.skip(m.Host, "in maintenance")
 		default:
 			slots = append(slots, &slot{index: i.Index, agent: m.Agent, all: []*Instance{i}})
 		}
@@ -82,19 +96,25 @@ func (u updater) convergeGlobal() {
 	u.setCount(count)
 	g.basis, g.predecessors, g.unawaited = u.currentBasis(), u.predecessors(), u.onMissingNodes(false)
 	u.holdUnresolved(slots)
-	if u.rollout != nil {
-		u.planRollout(byAgent, slots)
-	} else {
+	switch {
+	case u.rollout == nil:
 		u.chooseGlobalCanaries(slots)
+	case u.inRollout() && u.scope.agents != nil:
+		u.followWavePlan()
+	default:
+		u.planRollout(byAgent, slots)
 	}
 	slots = u.compareNodeValues(slots)
+	g.slots = slots
 	if u.problem == "" {
-		u.replace(u.globalCensus(u.now, slots))
+		c := u.globalCensus(u.now, slots)
+		u.addQueued(c)
+		u.replace(c)
 		u.openGlobalSlots(u.now, slots)
 	}
 	delete(u.changed, u.id) // everything that this function changed is already accounted for
 	u.updateWaiting()
-	u.explainFullNodes()
+	u.explainWaitingNodes()
 	if u.globalSettled(u.now, slots) {
 		g.settledFor = u.Active
 	}
@@ -103,7 +123,6 @@ func (u updater) convergeGlobal() {
 // assignAgents keeps at most one instance on each matching agent, and retires all others. It returns the instances that
 // stay, by agent ID.
 func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
-	matches := placement.Matcher(u.Active)
 	byAgent, indexes := make(map[string]*Instance, len(instances)), make(map[int]bool, len(instances))
 	hasRival := func(i *Instance) bool { return len(u.placed.OnAgent[i.Agent])+len(u.placed.AtIndex[i.Index]) > 2 }
 	if slices.ContainsFunc(instances, hasRival) {
@@ -115,7 +134,7 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 	}
 	for _, i := range instances {
 		m, known := u.agentTable.ByID[i.Agent]
-		eligible := known && matches(m.Node) && !u.cannotStartUpdate(i, m) ||
+		eligible := known && u.matches(m.Node) && !u.cannotStartUpdate(i, m) ||
 			!known && u.recoverer.current.RunsAdopted(i) // adoption precedes the agent's admission
 		if known && u.recoverer.holdUnmatched(u.Service, i, m, eligible) {
 			eligible = true
@@ -149,14 +168,14 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 
 // cannotStartUpdate reports whether an instance has stopped for a definition that its node cannot start.
 func (u updater) cannotStartUpdate(i *Instance, m agents.Member) bool {
-	return i.Dormant && !i.Resident() && !u.upToDate(i) && u.launchObstacle(u.Active)(m.Node) != ""
+	return i.Dormant && !i.Resident() && !u.upToDate(i) && launchObstacle(u.Active, u.global.images, m.Node) != ""
 }
 
 // launchMatcher is like placement.Matcher, but also requires the definition's devices and architecture.
 func (u updater) launchMatcher(a *definition.App) func(*placement.Node) bool {
 	matches := placement.Matcher(a)
-	obstacleOn := u.launchObstacle(a)
-	return func(n *placement.Node) bool { return matches(n) && obstacleOn(n) == "" }
+	images := u.imageSupport(a)
+	return func(n *placement.Node) bool { return matches(n) && launchObstacle(a, images, n) == "" }
 }
 
 func compareBool(a, b bool) int {
@@ -183,7 +202,7 @@ func (s *state) runsReplicas(agent string) bool {
 
 // globalCensus is like takeCensus for the slots on active agents. It leaves out the tasks on nodes that do not respond.
 func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
-	c := &census{slots: slots}
+	c := &census{slots: slots, unvisited: sv.scope.backlog.sums}
 	for _, sl := range slots {
 		switch i := sl.instance(); {
 		case i == nil || i.Dormant:
@@ -212,50 +231,99 @@ func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
 				continue
 			}
 		}
-		sv.open, sv.global.waiting[sl.agent] = append(sv.open, sl), sl
+		setKey(&sv.global.waiting, sl.agent, sl)
 	}
 }
 
-// explainFullNodes records a refusal for each node that the service waits for, and for no other node. A node without
-// any free resources sends no offer that could be refused.
-func (u updater) explainFullNodes() {
+// endWait closes the slot of a node, until the next reconciliation visits it.
+func (sv *Service) endWait(agent string) {
+	delete(sv.global.waiting, agent)
+	sv.scope.add(agent)
+}
+
+// explainWaitingNodes records a refusal for each node that the service waits for, and for no other node.
+func (u updater) explainWaitingNodes() {
 	if u.refusals == nil {
 		return
 	}
-	maps.DeleteFunc(u.refusals, func(agent string, _ placement.Refusal) bool {
-		return u.global.waiting[agent] == nil
-	})
-	for agent := range u.global.waiting {
-		if _, known := u.refusals[agent]; !known {
-			u.refusals[agent] = placement.Refusal{
-				Agent: agent, Host: u.agentTable.ByID[agent].Host, Time: u.now,
-				Reason: placement.InsufficientCPUs, Text: "it has offered no free resources",
-			}
+	for agent := range u.scope.agents {
+		u.explainNode(agent)
+	}
+	if u.scope.agents != nil && len(u.refusals) == len(u.global.waiting) {
+		return
+	}
+
+	for agent := range u.refusals {
+		if u.global.waiting[agent] == nil {
+			delete(u.refusals, agent)
 		}
 	}
+	for agent := range u.global.waiting {
+		u.explainNode(agent)
+	}
+}
+
+func (u updater) explainNode(agent string) {
+	sl := u.global.waiting[agent]
+	if sl == nil {
+		delete(u.refusals, agent)
+		return
+	}
+
+	u.explainResident(sl)
+	if _, known := u.refusals[agent]; !known { // a node without any free resources sends no offer that could be refused
+		u.refusals[agent] = placement.Refusal{
+			Agent: agent, Host: u.agentTable.ByID[agent].Host, Time: u.now,
+			Reason: placement.InsufficientCPUs, Text: "it has offered no free resources",
+		}
+	}
+}
+
+// A nodeProgress tells whether the deployment of a global service waits for a node.
+type nodeProgress uint8
+
+const (
+	nodeUnfinished nodeProgress = iota
+	nodeUpdated
+	nodeLeftBehind
+	nodeAwaitsRoom // the deployment waits for up to fullNodeWait
+)
+
+type progressCounts [nodeAwaitsRoom + 1]int
+
+func (sv *Service) progressOf(sl *slot) nodeProgress {
+	switch i := sl.instance(); {
+	case sv.global.held[sl.index] != nil:
+		return nodeLeftBehind
+	case i != nil && sv.upToDate(i) && sv.stable(i), sv.exited(i):
+		return nodeUpdated
+	case sv.rolloutSkips(sl.agent), i != nil && sv.isStillBroken(i):
+		return nodeLeftBehind
+	case sv.global.waiting[sl.agent] == nil:
+		return nodeUnfinished
+	case sl.dormant != nil && sv.upToDate(sl.dormant) && !sl.dormant.AgentMissing: // the new version has failed
+		return nodeUnfinished
+	}
+	return nodeAwaitsRoom
 }
 
 // globalSettled reports whether a deployment may finish. Nodes that are unreachable, out of service or full are left
 // behind, provided that the definition runs somewhere.
 func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
-	updated, deadline := sv.global.outOfScope, sv.since.Add(fullNodeWait)
+	counts := sv.scope.backlog.sums.progress
+	counts[nodeUpdated] += sv.global.outOfScope - sv.scope.backlog.sums.instances
 	for _, sl := range slots {
-		switch {
-		case sv.global.held[sl.index] != nil:
-		case len(sl.all) > 0 && sv.upToDate(sl.all[0]) && sv.stable(sl.all[0]), slices.ContainsFunc(sl.all, sv.exited):
-			updated++
-		case sv.rolloutSkips(sl.agent), slices.ContainsFunc(sl.all, sv.isStillBroken):
-		case sv.global.waiting[sl.agent] == nil || sv.since.IsZero():
-			return false
-		case sl.dormant != nil && sv.upToDate(sl.dormant) && !sl.dormant.AgentMissing: // the new version has failed
-			return false
-		case now.Before(deadline):
-			sv.recheck = driver.Earliest(sv.recheck, deadline)
-			return false
-		}
+		counts[sv.progressOf(sl)]++
+	}
+	if counts[nodeUnfinished] > 0 || (counts[nodeAwaitsRoom] > 0 && sv.since.IsZero()) {
+		return false
+	}
+	if deadline := sv.since.Add(fullNodeWait); counts[nodeAwaitsRoom] > 0 && now.Before(deadline) {
+		sv.recheck = driver.Earliest(sv.recheck, deadline)
+		return false
 	}
 	retiring := slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).Retiring)
-	return !retiring && (updated > 0 || sv.Active.Instances == 0)
+	return !retiring && (counts[nodeUpdated] > 0 || sv.Active.Instances == 0)
 }
 
 // placeGlobal starts an instance on each offered node that lacks one.
@@ -278,7 +346,7 @@ func (p placer) placeGlobal() error {
 				}
 			}
 			if p.Instances[i.Task] != i {
-				delete(p.global.waiting, o.Node.Agent)
+				p.endWait(o.Node.Agent)
 			}
 			continue
 		}
@@ -291,6 +359,7 @@ func (p placer) placeGlobal() error {
 		}
 		a, err := p.forNode(p.definitionFor(sl.index), sl.agent, sl.dormant)
 		if err != nil {
+			p.scope.add(sl.agent)
 			p.changed[p.id] = true // converge reports the error
 			continue
 		}
@@ -314,7 +383,7 @@ func (p placer) placeGlobal() error {
 		}
 		if slices.ContainsFunc(p.placed.AtIndex[target.index],
 			func(i *Instance) bool { return i.Phase() == instance.Active }) {
-			delete(p.global.waiting, o.Node.Agent) // otherwise the launch was refused, as for the quota
+			p.endWait(o.Node.Agent) // otherwise the launch was refused, as for the quota
 		}
 	}
 	return nil
@@ -325,7 +394,7 @@ func (p placer) placeGlobal() error {
 func (p placer) adoptVolumes(o *placement.Offer) (found bool) {
 	for _, id := range o.Reservations() {
 		if p.volume.ObserveOffered(id, o.Node.Agent) {
-			delete(p.global.waiting, o.Node.Agent)
+			p.endWait(o.Node.Agent)
 			p.changed[p.id] = true
 			p.driver.Revive()
 			found = true

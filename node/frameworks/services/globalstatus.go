@@ -27,7 +27,8 @@ type GlobalStatus struct {
 // unresponsive ones itself, because a reconciliation does not visit those that have a ready, current instance.
 func (sv *Service) skippedHosts() map[string][]string {
 	const notResponding = "not responding"
-	hosts := maps.Clone(sv.global.skipped)
+	hosts := map[string][]string{}
+	maps.Copy(hosts, sv.global.skipped)
 	for agent := range sv.agentTable.Unresponsive() {
 		for _, i := range sv.placed.OnAgent[agent] {
 			if i.Phase() == instance.Active && !i.Spare && !i.CutOff() && i.Evacuation == driver.NoEvacuation &&

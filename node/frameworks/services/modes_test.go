@@ -3,6 +3,7 @@ package services
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -203,8 +204,8 @@ func BenchmarkGlobalRollout(b *testing.B) {
 func (w *world) rollOut(id string) {
 	for sv := w.s.services[id]; sv.deployment != nil; w.do("wait 1s") {
 		var hosts []string
-		for _, sl := range sv.open {
-			hosts = append(hosts, strings.TrimPrefix(sl.agent, "agent-"))
+		for _, agent := range slices.Sorted(maps.Keys(sv.global.waiting)) {
+			hosts = append(hosts, strings.TrimPrefix(agent, "agent-"))
 		}
 		if len(hosts) > 0 {
 			w.offer([]string{"offer", strings.Join(hosts, ","), "cpus:1;mem:1024;ports:[31000-32000]"})

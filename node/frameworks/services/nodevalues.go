@@ -36,7 +36,7 @@ func (u updater) holdUnresolved(slots []*slot) {
 	for _, sl := range slots {
 		if i := sl.instance(); i != nil && i.Config != u.target().VersionInfo.LastConfigChange {
 			if _, err := u.forNode(u.target(), sl.agent, i); err != nil {
-				u.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", i.Host, err)
+				setKey(&u.global.unresolved, sl.agent, fmt.Sprintf("%s: %v", i.Host, err))
 				u.holdVersion(i)
 			}
 		}
@@ -50,7 +50,7 @@ func (u updater) compareNodeValues(slots []*slot) []*slot {
 		i := sl.instance()
 		switch a, err := u.forNode(u.definitionFor(sl.index), sl.agent, i); {
 		case err != nil:
-			u.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", u.agentTable.ByID[sl.agent].Host, err)
+			setKey(&u.global.unresolved, sl.agent, fmt.Sprintf("%s: %v", u.agentTable.ByID[sl.agent].Host, err))
 			return true
 		case i == nil || a.NodeValues() == nil || !u.upToDate(i):
 		case i.NodeValues == nil: // the instance was adopted after a recovery

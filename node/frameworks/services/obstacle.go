@@ -2,7 +2,6 @@ package services
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"muster/node/frameworks/definition"
@@ -76,7 +75,7 @@ func instancesAtOnce(a *definition.App) int {
 // needsNode reports whether an instance is about to be placed. One that has volumes already has its node.
 func (sv *Service) needsNode() bool {
 	matchesNoNode := sv.global != nil && sv.Active != nil && sv.Active.Instances == 0
-	return sv.missing > 0 || slices.ContainsFunc(sv.open, (*slot).needsNode) || matchesNoNode || sv.describePulls() != ""
+	return sv.missing > 0 || sv.hasOpenSlot((*slot).needsNode) || matchesNoNode || sv.describePulls() != ""
 }
 
 func (sl *slot) needsNode() bool { return sl.dormant == nil || !sl.dormant.Resident() }
@@ -87,8 +86,8 @@ func (sv *Service) nextCharge() tenant.Amounts {
 		return tenant.Amounts{}
 	}
 	var before indexUsage
-	if len(sv.open) > 0 {
-		before = sv.usage.byIndex[sv.open[0].index]
+	if sl := sv.firstOpenSlot(); sl != nil {
+		before = sv.usage.byIndex[sl.index]
 	}
 	return before.with(sv.App).total().Sub(before.total())
 }

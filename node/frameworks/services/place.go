@@ -273,6 +273,7 @@ func (p placer) relaunch(i *Instance) error {
 	p.followNewAgent(i, o.Node)
 	a, err := p.forNode(p.definitionFor(i.Index), o.Node.Agent, i)
 	if err != nil {
+		p.scope.add(i.Agent)
 		p.changed[p.id] = true // converge reports the error
 		return nil
 	}

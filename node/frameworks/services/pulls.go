@@ -62,6 +62,7 @@ func (im *images) hasImages(sv *Service, agent, host string) bool {
 		return true
 	}
 	setKey(&sv.pulls, agent, p)
+	sv.scope.add(agent)
 	p.retryDue, p.running = false, &Pull{Service: sv.id, Agent: agent, Tasks: tasks}
 	im.emit(Event{Pull: p.running})
 	return false
@@ -104,6 +105,7 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	sv := s.services[pull.Service]
 	p := sv.pulls[pull.Agent]
 	p.running, p.failure = nil, ""
+	sv.scope.add(pull.Agent)
 	sv.convergeSoon(now)
 	if err == nil {
 		s.timers.Schedule(now.Add(pullRetention), func() {

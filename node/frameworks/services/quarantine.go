@@ -49,6 +49,9 @@ func (sv *Service) quarantineOnPanic() {
 	if p := recover(); p != nil {
 		sv.quarantine(fmt.Errorf("internal error: %v", p))
 		sv.open, sv.missing = nil, 0
+		if sv.global != nil {
+			sv.global.waiting = nil
+		}
 		delete(sv.starting, sv.id)
 		sv.updateDemand()
 	}

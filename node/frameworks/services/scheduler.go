@@ -154,7 +154,8 @@ func (s *Scheduler) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []Event)
 // settle reconciles the changed services and advances their deployments, repeating until nothing changes.
 func (s *Scheduler) settle(now time.Time) {
 	if now.Before(s.lastSettled) { // the clock was set back, so the timers are too far ahead
-		for id := range s.services {
+		for id, sv := range s.services {
+			sv.scope = scope{}
 			s.changed[id] = true
 		}
 	}

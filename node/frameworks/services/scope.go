@@ -3,6 +3,7 @@ package services
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/agents"
@@ -12,18 +13,27 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// scope limits the reconciliation of a global service to the nodes that have changed or still need attention. A node
-// with a ready, current instance affects no decision, except by being counted.
+// scope limits the reconciliation of a global service to the nodes that have changed or are in an unusual state. A node
+// with a ready, current instance affects no decision, except by being counted. The others are in the backlog.
 type scope struct {
-	agents map[string]bool // nil for all of them
-	slots  *slotScope      // replaces agents for a replicated service
-	basis  scopeBasis
+	// agents is nil for all of them. It is true for those that have changed since the last reconciliation.
+	agents  map[string]bool
+	backlog backlog
+	slots   *slotScope // replaces agents for a replicated service
+
+	basis         scopeBasis
+	images        placement.ImageSupport // of the active definition; it is part of the basis
+	global        *globalState           // the last result, which still applies to the nodes outside the scope
+	canaryIndexes map[int]bool           // likewise
 }
 
 // scopeBasis holds the inputs that affect all nodes.
 type scopeBasis struct {
-	latest, active         *definition.App
-	neverHealthy, hasQuota bool
+	latest, active                                            *definition.App
+	neverHealthy, hasQuota, quarantined, recovering, rejected bool
+
+	wave, skipped int // of the rollout
+	windowOpen    bool
 }
 
 func (sc *scope) add(agent string) {
@@ -33,7 +43,75 @@ func (sc *scope) add(agent string) {
 }
 
 func (u updater) currentBasis() scopeBasis {
-	return scopeBasis{u.App, u.Active, u.neverHealthy, u.policy.HasQuota(u.id)}
+	b := scopeBasis{
+		latest: u.App, active: u.Active, neverHealthy: u.neverHealthy, hasQuota: u.policy.HasQuota(u.id),
+		quarantined: u.problem != "", recovering: u.recoverer.current != nil, rejected: u.isRejected(),
+	}
+	if u.rollout != nil && u.App.UpdatesInWaves() {
+		b.wave = u.rollout.Wave
+		b.skipped = len(u.rollout.Skipped)
+		b.windowOpen = u.App.UpgradeStrategy.Rollout.Window.Contains(u.now)
+	}
+	return b
+}
+
+// widenScope adds the nodes for which something has changed without an event.
+func (u updater) widenScope() {
+	sc := &u.scope
+	if sc.slots != nil {
+		u.widenSlotScope()
+	}
+	if sc.agents == nil {
+		return
+	}
+	if sc.basis != u.currentBasis() || !sc.images.Equal(u.imageSupport(u.Active)) {
+		*sc = scope{}
+		return
+	}
+	if len(sc.backlog.nodes) == 0 {
+		return
+	}
+
+	sc.backlog.timeouts.FireDue(u.now)
+	for agent := range u.agentTable.Unresponsive() {
+		if sc.backlog.has(agent) {
+			sc.add(agent)
+		}
+	}
+	if u.volume.IsMoving() {
+		for agent := range sc.backlog.nodes {
+			sc.add(agent)
+		}
+	}
+}
+
+// enterScope returns the state that a reconciliation starts with: the last result, without the nodes in the scope.
+func (u updater) enterScope() *globalState {
+	sc := &u.scope
+	if sc.agents != nil && u.inRollout() && !u.keepsWavePlan() {
+		*sc = scope{}
+	}
+	g := &globalState{}
+	if sc.agents == nil {
+		return g
+	}
+
+	for agent := range sc.agents {
+		sc.agents[agent] = false
+		sc.backlog.remove(agent)
+		delete(sc.global.waiting, agent)
+		delete(sc.global.staleValues, agent)
+	}
+	if len(sc.backlog.nodes) > 0 {
+		g.waiting = sc.global.waiting
+		g.staleValues = sc.global.staleValues
+	}
+	if u.inRollout() {
+		g.held = sc.global.held
+		g.wave = sc.global.wave
+		u.canaryIndexes = sc.canaryIndexes
+	}
+	return g
 }
 
 // touch records that an instance or layer has entered or left a location, or has changed there.
@@ -48,13 +126,14 @@ func (sv *Service) touch(at instance.Location) {
 }
 
 // inScope returns the items on the agents in a scope, in no particular order.
-func inScope[T comparable](sc scope, l instance.Locations[T]) (items []T) {
+func inScope[T comparable](sc scope, l instance.Locations[T]) []T {
 	if sc.slots != nil {
 		return atIndexes(sc.slots.indexes, l)
 	}
 	if sc.agents == nil {
 		return slices.AppendSeq(make([]T, 0, len(l.Of)), maps.Keys(l.Of))
 	}
+	items := make([]T, 0, min(len(sc.agents), len(l.Of)))
 	for agent := range sc.agents {
 		items = append(items, l.OnAgent[agent]...)
 	}
@@ -69,41 +148,69 @@ func (u updater) nodesInScope() (nodes []agents.Member) {
 	if u.scope.agents == nil {
 		return u.agentTable.List()
 	}
-	for _, agent := range slices.Sorted(maps.Keys(u.scope.agents)) {
+	nodes = make([]agents.Member, 0, len(u.scope.agents))
+	for agent := range u.scope.agents {
 		if m, known := u.agentTable.ByID[agent]; known {
 			nodes = append(nodes, m)
 		}
 	}
+	slices.SortFunc(nodes, func(a, b agents.Member) int { return strings.Compare(a.Agent, b.Agent) })
 	return nodes
 }
 
-// narrowScope drops the nodes that need no attention after a reconciliation. Waves and recoveries compare all nodes.
+// narrowScope drops the nodes that need no attention after a reconciliation, or can wait in the backlog. Canaries and
+// recoveries compare all nodes.
 func (u updater) narrowScope() {
 	if u.stage() == stageReplicated {
 		u.narrowSlotScope()
 		return
 	}
-	if u.global == nil || u.App == nil || u.problem != "" || u.inCanary() || u.recoverer.current != nil {
-		u.scope = scope{}
+	g, sc := u.global, &u.scope
+	if g == nil || u.App == nil || u.problem != "" || (u.inCanary() && !u.inRollout()) || u.recoverer.current != nil {
+		*sc = scope{}
 		return
 	}
-	matches, next := placement.Matcher(u.Active), map[string]bool{}
+
+	next := map[string]bool{}
+	for agent := range sc.agents {
+		if sc.backlog.has(agent) { // it has changed during the reconciliation, which did not visit it
+			next[agent] = true
+		}
+	}
+	if !u.volume.IsMoving() {
+		for _, sl := range g.slots {
+			u.addToBacklog(sl)
+		}
+	}
+	g.slots = nil
+
+	keep := func(agent string) {
+		if !sc.backlog.has(agent) {
+			next[agent] = false
+		}
+	}
 	for _, m := range u.nodesInScope() {
-		if here := u.placed.OnAgent[m.Agent]; len(here) == 0 && matches(m.Node) {
-			next[m.Agent] = true
+		if len(u.placed.OnAgent[m.Agent]) == 0 && !sc.backlog.has(m.Agent) && u.matches(m.Node) {
+			keep(m.Agent)
 		}
 	}
-	for _, i := range inScope(u.scope, u.placed) {
+	for _, i := range inScope(*sc, u.placed) {
 		if u.agentTable.ByID[i.Agent].State != agents.Active || u.needsAttention(i) {
-			next[i.Agent] = true
+			keep(i.Agent)
 		}
 	}
-	for _, l := range inScope(u.scope, u.placedLayers) {
+	for _, l := range inScope(*sc, u.placedLayers) {
 		if !u.usesLayer(l) {
-			next[l.Agent] = true
+			keep(l.Agent)
 		}
 	}
-	u.scope = scope{agents: next, basis: u.global.basis}
+	replanned := sc.agents == nil && u.inRollout()
+	*sc = scope{
+		agents: next, backlog: sc.backlog, basis: g.basis, images: g.images, global: g, canaryIndexes: u.canaryIndexes,
+	}
+	if replanned { // enterScope may have discarded the timeouts after proveInstances had relied on them
+		u.armTimer()
+	}
 }
 
 func (sv *Service) needsAttention(i *Instance) bool {
@@ -126,7 +233,7 @@ func (sv *Service) scopeSize() int {
 	if sv.scope.agents == nil {
 		return len(sv.Instances)
 	}
-	return len(sv.scope.agents)
+	return max(len(sv.scope.agents), len(sv.scope.backlog.nodes))
 }
 
 func (sv *Service) batchDelay() time.Duration {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos/scheduler"
 )
 
@@ -15,11 +14,12 @@ func TestGlobalServiceVisitsOnlyNodesThatNeedAttention(t *testing.T) {
 		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "wait 1m",
 		"is g#2 FAILED", "wait 5s")
 	sv := w.s.services["/g"]
-	if want := map[string]bool{"agent-b": true}; !maps.Equal(sv.scope.agents, want) || sv.Active.Instances != 3 {
-		t.Errorf("got the scope %v and %d instances, want %v and 3", sv.scope.agents, sv.Active.Instances, want)
+	if len(sv.scope.agents) > 0 || len(sv.scope.backlog.nodes) != 1 || sv.Active.Instances != 3 {
+		t.Errorf("got the scope %v, the backlog %v and %d instances, want only agent-b in the backlog, and 3",
+			sv.scope.agents, sv.scope.backlog.nodes, sv.Active.Instances)
 	}
-	if only := map[driver.Want]bool{{Role: "*", Agent: "agent-b"}: true}; !maps.Equal(sv.wants, only) {
-		t.Errorf("it requests the offers %v, want %v", sv.wants, only)
+	if only := map[string]nodeRoles{"agent-b": {"*"}}; !maps.Equal(sv.nodeWants, only) || len(sv.wants) > 0 {
+		t.Errorf("it requests the offers %v and %v, want %v", sv.nodeWants, sv.wants, only)
 	}
 }
 

@@ -110,6 +110,8 @@ type Service struct {
 	placed       instance.Locations[*Instance]
 	placedLayers instance.Locations[*layer]
 	scope        scope
+	matcher      func(*placement.Node) bool // see matches
+	matcherFor   *definition.App
 	autoscaler   autoscaler
 	rebalancer   rebalancer
 	replicaKey   replicaKey
@@ -126,7 +128,7 @@ type Service struct {
 
 // convergence caches the result of the last reconciliation (converge) of a service. It is not persisted.
 type convergence struct {
-	open      []*slot // existing instance slots that are ready for a new task
+	open      []*slot // existing instance slots that are ready for a new task; but see globalState.waiting
 	missing   int     // number of instance slots that may be created for new tasks
 	openPorts int     // number of ports that a new instance must open; see countOpenPorts
 	steady    bool    // no instance is being replaced or stopped
@@ -149,6 +151,8 @@ type convergence struct {
 	wants    map[driver.Want]bool         // the offers that the service is waiting for
 	refusals map[string]placement.Refusal // why each agent's offer was unsuitable, by agent ID
 	madeRoom time.Time                    // when an unhealthy instance was last killed
+
+	nodeWants map[string]nodeRoles // the offers that the nodes of a global service wait for, by agent ID
 }
 
 // setKey sets a key of a map, which it allocates if necessary.

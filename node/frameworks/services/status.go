@@ -110,6 +110,7 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 	before := *i
 	u.applyStatus(i, status)
 	if u.trackReadiness(i) && i.Unproven {
+		u.scope.add(i.Agent)
 		u.convergeSoon(u.now)
 	}
 	if before.State != i.State || (u.stable(i) && !u.stable(&before)) {
@@ -161,6 +162,7 @@ func (u updater) handleDormantStatus(i *Instance, status *mesos.TaskStatus) {
 		missing := state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
 		if missing != i.AgentMissing {
 			i.AgentMissing, u.changed[u.id] = missing, true
+			u.scope.add(i.Agent)
 		}
 		if i.AgentMissing || !i.Spare {
 			u.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling the task's state

@@ -98,6 +98,7 @@ func (sv *Service) retryTrial(now time.Time) {
 	for agent, p := range sv.pulls {
 		if p.failures >= maxAttempts {
 			delete(sv.pulls, agent)
+			sv.scope.add(agent)
 			sv.retryLookups = true
 		}
 	}

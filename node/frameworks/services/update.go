@@ -83,7 +83,7 @@ func (u updater) replace(c *census) (killed bool) {
 }
 
 func (u updater) replaceOutdated(c *census, b *budget) {
-	pulls := max(b.spare, 0) + pullAhead
+	pulls := b.pullWindow()
 	for _, i := range c.firstToKill(u.Service, c.outdated) {
 		if u.outlivesRejection(i) {
 			continue
@@ -92,7 +92,9 @@ func (u updater) replaceOutdated(c *census, b *budget) {
 			pulls--
 		}
 		switch allowed := b.allows(i, u.reasonToReplace(i)); {
-		case pulls < 0, !allowed && u.global == nil: // only a global service knows its next nodes, and pulls ahead
+		case pulls < 0, u.stable(i) && pulls < u.scope.backlog.pullingBefore(i.Agent):
+			return
+		case !allowed && u.global == nil: // only a global service knows its next nodes, and pulls ahead
 			return
 		case u.awaitsImages(c, i):
 		case allowed:

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -8,7 +9,40 @@ import (
 )
 
 // starts returns how many tasks the service needs to start, including tasks that are delayed by its backoff.
-func (sv *Service) starts() int { return len(sv.open) + sv.missing }
+func (sv *Service) starts() int {
+	if sv.global != nil {
+		return len(sv.global.waiting)
+	}
+	return len(sv.open) + sv.missing
+}
+
+// hasOpenSlot reports whether one of the open slots satisfies match.
+func (sv *Service) hasOpenSlot(match func(*slot) bool) bool {
+	if sv.global == nil {
+		return slices.ContainsFunc(sv.open, match)
+	}
+	for _, sl := range sv.global.waiting {
+		if match(sl) {
+			return true
+		}
+	}
+	return false
+}
+
+// firstOpenSlot returns the open slot that is next in turn, or nil.
+func (sv *Service) firstOpenSlot() (first *slot) {
+	if len(sv.open) > 0 {
+		return sv.open[0]
+	}
+	if sv.global != nil {
+		for agent, sl := range sv.global.waiting {
+			if first == nil || agent < first.agent {
+				first = sl
+			}
+		}
+	}
+	return first
+}
 
 // updateWaiting adds a service to the set of services that wait for offers, or removes it from that set.
 func (u updater) updateWaiting() {
@@ -21,13 +55,16 @@ func (u updater) updateWaiting() {
 		u.updateShortlist(false)
 	}
 	u.updateDemand()
-
-	// An instance with volumes has only one possible node, which may never be offered. Record why it waits.
 	for _, sl := range u.open {
-		if i := sl.dormant; i != nil && i.Resident() && u.refusals != nil {
-			u.refuseVolume(u.now, i, placement.Refusal{})
-			placer{u.Service, u.parts, u.now, nil}.refuseForHold(i.Index, i.Agent, i.Host)
-		}
+		u.explainResident(sl)
+	}
+}
+
+// explainResident records why an open slot with volumes waits. Its only possible node may never be offered.
+func (u updater) explainResident(sl *slot) {
+	if i := sl.dormant; i != nil && i.Resident() && u.refusals != nil {
+		u.refuseVolume(u.now, i, placement.Refusal{})
+		placer{u.Service, u.parts, u.now, nil}.refuseForHold(i.Index, i.Agent, i.Host)
 	}
 }
 
@@ -49,6 +86,7 @@ func (u updater) startWaiting() {
 
 	u.demand.Replace(u.wants, nil) // wanting an agent again revives it
 	u.wants = nil
+	u.dropNodeWants()
 	if u.global == nil {
 		u.updateShortlist(true)
 	}
@@ -77,6 +115,7 @@ func (u updater) armTimer() {
 	for _, i := range inScope(u.scope, u.placed) {
 		next = driver.Earliest(next, i.Deadline(u.now, u.Active))
 	}
+	next = driver.Earliest(next, u.scope.backlog.timeouts.Next())
 	if !next.IsZero() {
 		if delay := u.batchDelay(); delay > 0 && next.Sub(u.now) < delay {
 			next = u.now.Add(delay)

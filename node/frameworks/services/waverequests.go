@@ -3,6 +3,8 @@ package services
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +64,7 @@ func (sv *Service) promoteWave(force bool) error {
 		return &definition.StateError{Message: fmt.Sprintf("%s: %s; wait, roll back, or force the promotion", sv.id,
 			st.Message)}
 	}
-	for _, i := range sv.global.wave.pending {
+	for _, i := range sortByIndex(slices.Collect(maps.Values(sv.global.wave.pending))) {
 		if p := sv.pulls[i.Agent]; sv.canaryIndexes[i.Index] && (!sv.ready(i) || p != nil && sv.awaits(p)) {
 			sv.rollout.Skipped = append(sv.rollout.Skipped, i.Agent)
 		}
@@ -85,6 +87,7 @@ func (s *Scheduler) changeRollout(now time.Time, id string, change func(*Service
 		return nil, err
 	}
 	sv.store()
+	sv.scope = scope{}
 	s.changed[id] = true
 	s.Tick(now)
 	return d, nil
@@ -94,6 +97,13 @@ func (s *Scheduler) changeRollout(now time.Time, id string, change func(*Service
 func (sv *Service) describeRollout(st *CanaryStatus) {
 	r, p := sv.rollout, sv.global.wave
 	state, detail := sv.rolloutState()
+	if state == RolloutUpdating {
+		var hosts []string
+		for _, i := range p.pending {
+			hosts = append(hosts, i.Host)
+		}
+		detail += ListNames(hosts)
+	}
 	st.Rollout = &RolloutStatus{Wave: r.Wave + 1, Waves: len(sv.App.UpgradeStrategy.Rollout.Waves) + 1, State: state}
 	st.Promotable = state == RolloutManual || state == RolloutObserving
 	st.Message = fmt.Sprintf("wave %d of %d: %d of %d ready, %s", r.Wave+1, st.Rollout.Waves, p.ready, p.size, detail)
@@ -111,11 +121,7 @@ func (sv *Service) rolloutState() (_ RolloutState, detail string) {
 	case p.closed:
 		return RolloutScheduled, sv.describeWindow()
 	case len(p.pending) > 0:
-		var hosts []string
-		for _, i := range p.pending {
-			hosts = append(hosts, i.Host)
-		}
-		return RolloutUpdating, "updating " + ListNames(hosts)
+		return RolloutUpdating, "updating " // Degraded calls this after each event, so describeRollout adds the hosts
 	case p.size == 0:
 		return RolloutBlocked, "no node matches the wave"
 	case !p.complete:

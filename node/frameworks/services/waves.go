@@ -32,8 +32,9 @@ type rollout struct {
 
 // waveProgress describes the current wave at the last reconciliation.
 type waveProgress struct {
-	size, ready int         // of the wave's nodes
-	pending     []*Instance // the instances that the wave waits for
+	size, ready int                  // of the wave's nodes
+	pending     map[string]*Instance // the instances that the wave waits for, by agent ID
+	outdated    bool                 // some of those had an earlier version when the wave was last planned
 	complete    bool
 	closed      bool // instances wait for the time window
 }
@@ -78,7 +79,7 @@ func (u updater) holdVersion(i *Instance) {
 	a := u.definitionOf(i)
 	if a != u.Active && a.IsGlobal() && a.IsResident() == u.Active.IsResident() && a.Role == u.Active.Role &&
 		placement.Matcher(a)(u.agentTable.ByID[i.Agent].Node) {
-		u.global.held[i.Index] = a
+		setKey(&u.global.held, i.Index, a)
 	}
 }
 
@@ -97,7 +98,6 @@ func (sv *Service) earlierDefinitions() []*definition.App {
 
 // planRollout decides which instances may be updated now, and holds all others.
 func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
-	window := u.App.UpgradeStrategy.Rollout.Window
 	var due []*Instance // outdated instances whose wave has begun
 	switch {
 	case u.inRollout():
@@ -117,11 +117,11 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 			}
 		}
 	}
-	if len(due) > 0 && window != nil {
-		u.recheck = driver.Earliest(u.recheck, u.now.Truncate(time.Minute).Add(time.Minute))
-		if !window.Contains(u.now) {
-			due, u.global.wave.closed = nil, true
-		}
+	if len(due)+len(u.scope.backlog.queued)+len(u.scope.backlog.pulling) > 0 {
+		u.watchWindow()
+	}
+	if len(due) > 0 && !u.App.UpgradeStrategy.Rollout.Window.Contains(u.now) {
+		due, u.global.wave.closed = nil, true
 	}
 	released := map[int]bool{}
 	for _, i := range due {
@@ -139,6 +139,67 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 	}
 }
 
+// watchWindow reconciles the service whenever its time window may open or close.
+func (u updater) watchWindow() {
+	if u.App.UpgradeStrategy.Rollout.Window != nil {
+		u.recheck = driver.Earliest(u.recheck, u.now.Truncate(time.Minute).Add(time.Minute))
+	}
+}
+
+// keepsWavePlan reports whether the last result of planRollout still holds. It does if the only changes are ordinary
+// steps of the nodes that the wave waits for, and some of those are left.
+func (u updater) keepsWavePlan() bool {
+	last := u.scope.global
+	if len(last.unresolved) > 0 || !maps.Equal(u.skippedAgents, u.agentTable.Unresponsive()) {
+		return false
+	}
+
+	left := len(last.wave.pending)
+	for agent, changed := range u.scope.agents {
+		if !changed && last.wave.pending[agent] == nil {
+			continue
+		}
+		here := u.placed.OnAgent[agent]
+		if last.wave.pending[agent] == nil || len(here) != 1 || !u.scope.canaryIndexes[here[0].Index] ||
+			!u.isOrdinary(agent, last) {
+			return false
+		}
+		if u.isUpdated(here[0]) {
+			left--
+		}
+	}
+	return left > 0
+}
+
+// followWavePlan takes the place of planRollout while keepsWavePlan holds.
+func (u updater) followWavePlan() {
+	p, wave := &u.global.wave, u.App.UpgradeStrategy.Rollout.AllWaves()[u.rollout.Wave]
+	for agent := range u.scope.agents {
+		here := u.placed.OnAgent[agent]
+		if p.pending[agent] == nil || len(here) == 0 {
+			continue
+		}
+		if !u.isUpdated(here[0]) {
+			p.pending[agent] = here[0]
+			continue
+		}
+		delete(p.pending, agent)
+		if u.isInWave(wave, agent) {
+			p.ready = min(p.ready+1, p.size)
+		}
+	}
+	u.watchWindow()
+}
+
+// isUpdated reports whether a wave no longer waits for an instance.
+func (sv *Service) isUpdated(i *Instance) bool {
+	return sv.isCanary(i) && (sv.stable(i) || sv.completed(i))
+}
+
+func (sv *Service) isInWave(w definition.Wave, agent string) bool {
+	return len(w.Labels) == 0 || w.Matches(sv.policy.TrustedLabels(agent))
+}
+
 // planWave measures the progress of the current wave. It returns the outdated instances of this and earlier waves.
 func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*Instance) {
 	available := map[string]bool{}
@@ -148,11 +209,8 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 	}
 	candidates, waves := u.waveCandidates(byAgent), u.App.UpgradeStrategy.Rollout.AllWaves()
 	chosen, p := map[*Instance]bool{}, &u.global.wave
-	isReady := func(i *Instance) bool { return u.isCanary(i) && (u.stable(i) || u.completed(i)) }
 	for _, w := range waves[:u.rollout.Wave+1] {
-		members := slices.DeleteFunc(slices.Clone(candidates), func(i *Instance) bool {
-			return len(w.Labels) > 0 && !w.Matches(u.policy.TrustedLabels(i.Agent))
-		})
+		members := slices.DeleteFunc(slices.Clone(candidates), func(i *Instance) bool { return !u.isInWave(w, i.Agent) })
 		p.size, p.ready = (len(members)*w.Percent+99)/100, 0
 		missing := p.size
 		for _, i := range members {
@@ -160,7 +218,7 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 			if chosen[i] {
 				missing--
 			}
-			if isReady(i) && u.agentTable.Responds(i.Agent) {
+			if u.isUpdated(i) && u.agentTable.Responds(i.Agent) {
 				p.ready = min(p.ready+1, p.size)
 			}
 		}
@@ -170,9 +228,12 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 			}
 		}
 	}
-	p.pending = slices.DeleteFunc(candidates, func(i *Instance) bool {
-		return !chosen[i] || !available[i.Agent] || isReady(i)
-	})
+	for _, i := range candidates {
+		if chosen[i] && available[i.Agent] && !u.isUpdated(i) {
+			setKey(&p.pending, i.Agent, i)
+			p.outdated = p.outdated || !u.isCanary(i)
+		}
+	}
 	// A wave whose nodes are mostly offline has not tested the update.
 	p.complete = len(p.pending) == 0 && p.ready > 0 && (2*p.ready >= p.size || u.inFinalWave())
 	return due
@@ -202,7 +263,7 @@ func (sv *Service) inFinalWave() bool {
 func (u updater) advanceRollout() {
 	r, spec, p := u.rollout, u.App.UpgradeStrategy.Rollout, u.global.wave
 	since := r.ReadySince
-	if slices.ContainsFunc(p.pending, func(i *Instance) bool { return !u.isCanary(i) }) {
+	if p.outdated {
 		since = time.Time{}
 	} else if p.complete && (since.IsZero() || since.After(u.now)) {
 		since = u.now
