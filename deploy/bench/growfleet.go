@@ -48,6 +48,7 @@ func growFleetRows() (rows []row) {
 		simulation{"items", 1000}.ratioRow("grow/job-items", "", cpu, stored),
 		simulation{"runs", 1000}.ratioRow("grow/job-constrained", "", cpu, allocated, stored, sent),
 		overloadRow(),
+		millionRow(),
 	)
 }
 
@@ -123,6 +124,8 @@ func simulationWorkload(name string) func() (workloadResult, error) {
 			out.Costs, err = leadersim.Fleet{Sites: s.size, Services: 10, Phases: leadersim.Phases}.Run()
 		case "rollout":
 			out.Costs, err = leadersim.Fleet{Sites: s.size, Services: 1, Phases: []leadersim.Phase{leadersim.Update}}.Run()
+		case "million":
+			return millionWorkload(s.size)
 		case "items":
 			out.Costs[0], err = leadersim.JobItems(s.size)
 		case "runs":

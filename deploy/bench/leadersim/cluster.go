@@ -9,6 +9,8 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"muster/offers"
 	"muster/offers/lib/timers"
 	"muster/offers/mesos"
@@ -113,7 +115,11 @@ func (c *cluster) measure(p Phase, run func() int) (Cost, error) {
 	defer runtime.UnlockOSThread()
 	began := c.now
 	c.cost = Cost{Phase: p}
+	thread, process := c.readClock(unix.CLOCK_THREAD_CPUTIME_ID), c.readClock(unix.CLOCK_PROCESS_CPUTIME_ID)
 	c.cost.Units = run()
+	thread = c.readClock(unix.CLOCK_THREAD_CPUTIME_ID) - thread
+	c.cost.Collector = c.readClock(unix.CLOCK_PROCESS_CPUTIME_ID) - process - thread
+	c.cost.Harness = thread - c.cost.Master.CPU - c.cost.Scheduler.CPU - c.cost.Map.CPU
 	c.cost.Elapsed = c.now.Sub(began)
 	if c.err != nil {
 		return Cost{}, fmt.Errorf("%s on %d nodes: %w", p, len(c.agents), c.err)

@@ -22,6 +22,10 @@ type Cost struct {
 
 	Master, Scheduler, Map Usage // Master includes the view and the replicated state
 
+	// Collector is the CPU time of the background garbage collection, which also serves the simulated agents. Harness
+	// is that of the agents and the measurements. CPU includes neither.
+	Collector, Harness time.Duration
+
 	StoredBytes int // of Raft operations
 	SentBytes   int // to the agents, to one follower of the view, and to the followers of the map; uncompressed
 	WorkerBytes int // the part of SentBytes that the first node after the voters has received
@@ -33,6 +37,13 @@ func (c Cost) perUnit(total float64) float64 { return total / float64(c.Units) }
 // CPU returns the CPU time per unit, in milliseconds.
 func (c Cost) CPU() float64 {
 	return c.perUnit((c.Master.CPU + c.Scheduler.CPU + c.Map.CPU).Seconds() * 1e3)
+}
+
+// Rate returns how many units a leader with one core completes in a second, including its garbage collection. It is
+// at most the rate in simulated time.
+func (c Cost) Rate() float64 {
+	busy := c.Master.CPU + c.Scheduler.CPU + c.Map.CPU + c.Collector
+	return float64(c.Units) / max(busy, c.Elapsed).Seconds()
 }
 
 // Allocated returns the allocated kB per unit.
@@ -67,8 +78,13 @@ func (c *cluster) charge(u *Usage, f func()) {
 }
 
 func (c *cluster) readUsage() Usage {
-	var t unix.Timespec
-	c.check(unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t))
+	cpu := c.readClock(unix.CLOCK_THREAD_CPUTIME_ID)
 	metrics.Read(c.allocations)
-	return Usage{time.Duration(t.Nano()), c.allocations[0].Value.Uint64()}
+	return Usage{cpu, c.allocations[0].Value.Uint64()}
+}
+
+func (c *cluster) readClock(id int32) time.Duration {
+	var t unix.Timespec
+	c.check(unix.ClockGettime(id, &t))
+	return time.Duration(t.Nano())
 }

@@ -40,6 +40,7 @@ const (
 type Fleet struct {
 	Sites, Services int
 	Phases          []Phase // Create always runs
+	Stateless       bool    // small services with only a port and a health check; there is no phase Backup
 	NoMap           bool    // omit the network map, to profile the rest faster
 
 	Before func(Phase) // if set, called before each phase is measured
@@ -63,7 +64,7 @@ func (w Fleet) Run() (costs []Cost, err error) {
 		NodeLoss: f.loseSites, Join: f.addSites, Failover: f.failOver, Idle: f.idle,
 	}
 	for _, p := range w.Phases {
-		if steps[p] == nil {
+		if steps[p] == nil || (p == Backup && w.Stateless) {
 			return nil, fmt.Errorf("unknown phase %q", p)
 		}
 	}
@@ -113,17 +114,7 @@ func serviceID(n int) string { return fmt.Sprint("/shop/s", n) }
 func (f *fleetRun) deploy(services int, tag string) {
 	definitions, image := map[string]*definition.App{}, repository+":"+tag
 	for n := range services {
-		backupAt := epoch.Add(-time.Hour) // next due after the simulation
-		if n == 0 && slices.Contains(f.Phases, Backup) {
-			backupAt = epoch.Add(backupDelay)
-		}
-		parsed, err := definition.Parse(fmt.Appendf(nil, `{
-			"id": %q, "mode": "global", "cpus": 0.1, "mem": 32,
-			"container": {"docker": {"image": %q}, "volumes": [{"containerPath": "data", "persistent": {"size": 16}}]},
-			"portDefinitions": [{"port": 0}], "healthChecks": [{"protocol": "MESOS_HTTP"}],
-			"secrets": {"password": {"source": %q}}, "env": {"PASSWORD": {"secret": "password"}},
-			"backup": {"schedule": "%d %d * * *", "to": "/backups"}
-		}`, serviceID(n), image, secretName, backupAt.Minute(), backupAt.Hour()))
+		parsed, err := definition.Parse(f.define(n, image))
 		if !f.check(err) {
 			return
 		}
@@ -131,6 +122,28 @@ func (f *fleetRun) deploy(services int, tag string) {
 		f.check(err)
 	}
 	f.services.deploy(image, definitions)
+}
+
+// define returns the definition of the n-th service.
+func (f *fleetRun) define(n int, image string) []byte {
+	if f.Stateless {
+		return fmt.Appendf(nil, `{
+			"id": %q, "mode": "global", "cpus": 0.01, "mem": 32, "container": {"docker": {"image": %q}},
+			"portDefinitions": [{"port": 0}], "healthChecks": [{"protocol": "MESOS_HTTP"}]
+		}`, serviceID(n), image)
+	}
+
+	backupAt := epoch.Add(-time.Hour) // next due after the simulation
+	if n == 0 && slices.Contains(f.Phases, Backup) {
+		backupAt = epoch.Add(backupDelay)
+	}
+	return fmt.Appendf(nil, `{
+		"id": %q, "mode": "global", "cpus": 0.1, "mem": 32,
+		"container": {"docker": {"image": %q}, "volumes": [{"containerPath": "data", "persistent": {"size": 16}}]},
+		"portDefinitions": [{"port": 0}], "healthChecks": [{"protocol": "MESOS_HTTP"}],
+		"secrets": {"password": {"source": %q}}, "env": {"PASSWORD": {"secret": "password"}},
+		"backup": {"schedule": "%d %d * * *", "to": "/backups"}
+	}`, serviceID(n), image, secretName, backupAt.Minute(), backupAt.Hour())
 }
 
 // awaitHealthy waits until the agents and the leader agree that all instances are healthy. It checks that no other
@@ -143,7 +156,9 @@ func (f *fleetRun) awaitHealthy() {
 	})
 	f.advance(time.Second)
 	f.expect("launches", f.counts.launched, instances+f.replaced)
-	f.expect("volumes", f.counts.volumes, instances)
+	if !f.Stateless {
+		f.expect("volumes", f.counts.volumes, instances)
+	}
 	f.leader.network.expectReady(instances)
 }
 

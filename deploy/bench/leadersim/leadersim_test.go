@@ -14,6 +14,7 @@ var (
 	sites    = flag.Int("sites", 10, "number of sites")
 	globals  = flag.Int("services", 2, "number of global services")
 	phases   = flag.String("phases", "", "comma-separated phases to run after create [all]")
+	small    = flag.Bool("stateless", false, "run services without volumes, secrets and backups; needs -phases")
 	noMap    = flag.Bool("no-map", false, "omit the network map")
 	jobSize  = flag.Int("items", 100, "number of job items and runs")
 	cores    = flag.Float64("cores", 0, "CPU budget of the overload test, which then uses -sites")
@@ -21,7 +22,7 @@ var (
 )
 
 func TestFleetCompletesEveryPhase(t *testing.T) {
-	w := Fleet{Sites: *sites, Services: *globals, Phases: Phases, NoMap: *noMap}
+	w := Fleet{Sites: *sites, Services: *globals, Phases: Phases, Stateless: *small, NoMap: *noMap}
 	if *phases != "" {
 		w.Phases = nil
 		for p := range strings.SplitSeq(*phases, ",") {
@@ -39,6 +40,17 @@ func TestFleetCompletesEveryPhase(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkCounted(t, costs[0])
+}
+
+func TestStatelessFleetReportsItsRate(t *testing.T) {
+	costs, err := Fleet{Sites: 5, Services: 3, Stateless: true}.Run()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := costs[0]
+	if limit := float64(c.Units) / c.Elapsed.Seconds(); c.Units != 15 || c.Rate() <= 0 || c.Rate() > limit {
+		t.Errorf("got %d instances at %g a second, want 15 at up to %g", c.Units, c.Rate(), limit)
+	}
 }
 
 func TestJobsComplete(t *testing.T) {
