@@ -16,6 +16,9 @@ const (
 	// maxHostStreams is the limit on streams of all protocols, in both directions together. Each worker keeps up to
 	// five open to the leader, and opens more for requests.
 	maxHostStreams = 2 * 8 * directory.MaxNodes
+	// maxPeerStreams is the limit on the streams of one peer, which can all be on one connection. The circuits from a
+	// relay to a voter behind a NAT are an example.
+	maxPeerStreams = 1 << 14
 	// streamWindow is the receive window that yamux reserves for each stream, in bytes. It counts toward the memory
 	// limit even if the stream is idle and has no buffer. That limit must cover all streams, because yamux closes the
 	// whole connection if it cannot reserve the window of an incoming stream.
@@ -33,15 +36,15 @@ func resourceManager() (network.ResourceManager, error) {
 		Memory: maxHostStreams * streamWindow,
 	}
 	onePeer := rcmgr.ResourceLimits{
-		Streams: 1 << 14, StreamsInbound: 1 << 13, StreamsOutbound: 1 << 13,
-		Conns: 32, ConnsInbound: 16, ConnsOutbound: 16, FD: 32, Memory: 1 << 30,
+		Streams: maxPeerStreams, StreamsInbound: maxPeerStreams / 2, StreamsOutbound: maxPeerStreams / 2,
+		Conns: 32, ConnsInbound: 16, ConnsOutbound: 16, FD: 32, Memory: maxPeerStreams * streamWindow,
 	}
 	transient := rcmgr.ResourceLimits{
 		Streams: 8192, StreamsInbound: 4096, StreamsOutbound: 4096,
 		Conns: 2048, ConnsInbound: 1024, ConnsOutbound: 1024, FD: 2048, Memory: 256 << 20,
 	}
 	one := rcmgr.ResourceLimits{
-		Streams: 1 << 14, StreamsInbound: 1 << 13, StreamsOutbound: 1 << 13,
+		Streams: maxPeerStreams, StreamsInbound: maxPeerStreams / 2, StreamsOutbound: maxPeerStreams / 2,
 		Conns: 1, ConnsInbound: 1, ConnsOutbound: 1, FD: 1, Memory: 64 << 20,
 	}
 	limits := rcmgr.PartialLimitConfig{
