@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"muster/isolate"
 	"muster/isolate/lib/durable"
@@ -27,6 +28,8 @@ type Cache struct {
 	dir   string
 	aead  cipher.AEAD
 	fetch Fetch
+
+	acquiring sync.Map // by Grant.ID, a channel that is closed when the version is unlocked
 }
 
 // manifest records the references of a container, for the containers that are later nested in it.
@@ -74,6 +77,11 @@ func (c *Cache) acquire(ctx context.Context, container isolate.ID, g Grant) ([]i
 	if err := os.MkdirAll(c.path(container, ""), 0o700); err != nil {
 		return nil, err
 	}
+	unlock, err := c.lockVersion(ctx, g.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	others, err := c.list()
 	if err != nil {
 		return nil, err
@@ -93,6 +101,25 @@ func (c *Cache) acquire(ctx context.Context, container isolate.ID, g Grant) ([]i
 		return nil, err
 	}
 	return files, durable.WriteFile(c.path(container, g.ID), c.aead.Seal(nil, nil, plain, []byte(g.ID)), 0o600)
+}
+
+// lockVersion makes the containers that start together wait for the first one's copy, instead of each fetching it.
+func (c *Cache) lockVersion(ctx context.Context, id string) (unlock func(), err error) {
+	unlocked := make(chan struct{})
+	for {
+		other, isLocked := c.acquiring.LoadOrStore(id, unlocked)
+		if !isLocked {
+			return func() {
+				c.acquiring.Delete(id)
+				close(unlocked)
+			}, nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-other.(chan struct{}):
+		}
+	}
 }
 
 // read returns a version that is stored for a container.

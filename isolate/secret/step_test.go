@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"muster/isolate"
 	"muster/offers/mesos"
@@ -133,4 +136,34 @@ func TestVolumesAndPullCredentialsAreResolved(t *testing.T) {
 	if image.GetDocker().GetConfig().GetValue() != nil {
 		t.Error("the value was written into the task's own message, which is checkpointed")
 	}
+}
+
+func TestContainersThatStartTogetherFetchAVersionOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var fetches atomic.Int32
+		cache, respond := NewCache(t.TempDir()), make(chan struct{})
+		err := cache.Connect([]byte("node key"), func(context.Context, Grant) ([]isolate.File, error) {
+			fetches.Add(1)
+			<-respond
+			return []isolate.File{{Path: "a"}}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var starting sync.WaitGroup
+		for _, id := range []isolate.ID{"a", "b", "c"} {
+			starting.Go(func() {
+				if files, err := cache.acquire(t.Context(), id, Grant{ID: "pw"}); len(files) != 1 || err != nil {
+					t.Errorf("container %s got %v, %v", id, files, err)
+				}
+			})
+		}
+		synctest.Wait()
+		close(respond)
+		starting.Wait()
+		if got := fetches.Load(); got != 1 {
+			t.Errorf("got %d fetches, want 1", got)
+		}
+	})
 }
