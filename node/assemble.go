@@ -261,7 +261,8 @@ func (n *Node) assembleApplications() (err error) {
 	}
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,
-		IsConfined: n.peers.IsConfined, Members: func() []browse.Member { return n.reports.Members() },
+		PlacedTasks: n.agentGuard.PlacedTasks,
+		IsConfined:  n.peers.IsConfined, Members: func() []browse.Member { return n.reports.Members() },
 		Definitions: func(ctx context.Context) (map[string]*definition.App, error) { return n.services.Definitions(ctx) },
 	})
 	n.services = builtin.New(builtin.Config{

@@ -120,7 +120,7 @@ func (n *Node) startWorkloads(ctx context.Context, g *errgroup.Group) {
 		g.Go(func() error { n.machine.CSI.Run(ctx); return nil })
 	}
 	g.Go(func() error { return n.oversubscriber.Run(ctx) })
-	g.Go(func() error { return n.usageRecorder.Upload(ctx, n.forwarder) })
+	g.Go(func() error { return n.usageRecorder.Upload(ctx, n.forwarder, n.mesh.Directory().Size) })
 	if n.registers { // an unregistered agent receives no tasks
 		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
 	}

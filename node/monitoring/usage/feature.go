@@ -28,6 +28,7 @@ type Config struct {
 	View        func(context.Context) (*view.View, error)
 	Members     func() []browse.Member
 	IsConfined  func(peer string) bool
+	PlacedTasks func(peer string) map[string][]string                     // task IDs by framework ID
 	Definitions func(context.Context) (map[string]*definition.App, error) // by workload ID
 	Log         *slog.Logger
 }

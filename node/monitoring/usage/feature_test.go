@@ -29,6 +29,7 @@ type testLeader struct {
 	t      *testing.T
 	terms  *feature.Terms
 	view   *view.View
+	placed map[string][]string
 	end    func()
 	writes atomic.Int64
 }
@@ -38,7 +39,8 @@ func runLeader(t *testing.T, test func(*testing.T, *testLeader)) {
 		l := &testLeader{t: t, terms: featuretest.Terms(featuretest.NewLog()), view: view.New(), end: func() {}}
 		l.Feature = New(Config{
 			Log: slog.New(slog.DiscardHandler), IsConfined: func(peer string) bool { return peer == "worker" },
-			View: func(context.Context) (*view.View, error) { return l.view, nil },
+			View:        func(context.Context) (*view.View, error) { return l.view, nil },
+			PlacedTasks: func(string) map[string][]string { return l.placed },
 		})
 		l.elect()
 		defer func() { l.end() }()
@@ -172,6 +174,19 @@ func TestLeaderKeepsNoMoreHistoriesThanItsNodes(t *testing.T) {
 			if got := c.totals[id] != nil; got != want {
 				t.Errorf("%s is kept: %v, want %v", id, got, want)
 			}
+		}
+	})
+}
+
+func TestReportOfARunningTaskNeedsNoScanOfAllTasks(t *testing.T) {
+	runLeader(t, func(t *testing.T, l *testLeader) {
+		l.view.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{FrameworkInfo: &mesos.FrameworkInfo{
+			Id: &mesos.FrameworkID{Value: new("f")}, Name: new("metronome"), Principal: new(acl.BuiltInPrincipal),
+		}}))
+		l.placed = map[string][]string{"f": {"job_1"}}
+		got := l.report("worker", "job", workload.Day{PeakMem: 100})
+		if got["job"].PeakMem != 100 || l.leading.Load().placements.cached() != nil {
+			t.Errorf("got %+v, want the report to be accepted without an index of all tasks", got)
 		}
 	})
 }

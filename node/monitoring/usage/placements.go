@@ -34,9 +34,12 @@ func (c *collector) dropForeign(ctx context.Context, peer string, r recorder.Rep
 		}
 	}
 	c.mu.Unlock()
-	if len(unverified) == 0 {
-		return nil
+	unverified, err := c.withoutPlaced(ctx, peer, unverified)
+	if err != nil || len(unverified) == 0 {
+		return err
 	}
+
+	// The tasks of the remaining workloads have ended, so only a scan of the view can find them.
 	var agents []*registry.Agent
 	c.term.Read(func(s *registry.State) { agents = s.AgentsOfPeer(peer) })
 	ran := func(all map[placed]bool, id string) bool {
@@ -58,6 +61,28 @@ func (c *collector) dropForeign(ctx context.Context, peer string, r recorder.Rep
 		}
 	}
 	return nil
+}
+
+// withoutPlaced deletes from a list the workloads that currently have a task on a node.
+func (c *collector) withoutPlaced(ctx context.Context, peer string, ids []string) ([]string, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	v, err := c.cfg.View(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for framework, tasks := range c.cfg.PlacedTasks(peer) {
+		f := v.Framework(framework)
+		if f == nil {
+			continue
+		}
+		for _, task := range tasks {
+			placed := savings.WorkloadOf(f.GetFrameworkInfo(), task)
+			ids = slices.DeleteFunc(ids, func(id string) bool { return id == placed })
+		}
+	}
+	return ids, nil
 }
 
 func (p *placements) cached() map[placed]bool {

@@ -56,6 +56,7 @@ type record struct {
 	cluster    workload.Summary // of all instances, from the leader
 	wantsPrior bool             // an instance has started since the leader was asked for cluster
 	askedAt    time.Time
+	urgent     bool // has a new instance or memory peak that the leader has not received
 }
 
 // New returns a Recorder without history.
@@ -120,11 +121,12 @@ func (r *Recorder) record(now time.Time, c *container, usage workload.Day, isNew
 	w.Days.Add(usage)
 	r.schedule.changed = true
 	if usage.NeedsMoreMemory(w.reported) {
-		w.reported, r.schedule.urgent = w.Days.Summary().Day, true
+		w.reported, w.urgent = w.Days.Summary().Day, true
 	}
 	if isNew && time.Since(w.askedAt) > routineInterval {
-		w.wantsPrior, r.schedule.urgent = true, true
+		w.wantsPrior, w.urgent = true, true
 	}
+	r.schedule.urgent = r.schedule.urgent || w.urgent
 }
 
 func (r *Recorder) makeRoom(now time.Time) {

@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,8 @@ type node struct {
 	causes  map[string]time.Duration
 	reports int
 	failure error
+	size    int    // of the cluster
+	sent    Report // the last one
 }
 
 func runNode(t *testing.T, test func(*testing.T, *node)) {
@@ -38,8 +41,12 @@ func runNode(t *testing.T, test func(*testing.T, *node)) {
 func (n *node) Usage(id string) (telemetry.Usage, bool)                 { return *n.usage[id], true }
 func (n *node) TakeWaitCauses(string) (map[string]time.Duration, error) { return n.causes, nil }
 
-func (n *node) Send(context.Context, feature.Request, []byte) ([]byte, error) {
+func (n *node) Send(_ context.Context, _ feature.Request, body []byte) ([]byte, error) {
 	n.reports++
+	n.sent = Report{}
+	if err := json.Unmarshal(body, &n.sent); err != nil {
+		return nil, err
+	}
 	return []byte(`{"job": {"observedSeconds": 500000, "peakCpus": 3}}`), n.failure
 }
 
@@ -63,7 +70,7 @@ func (n *node) pass(d time.Duration) {
 		}
 		if n.Observe(time.Now(), &n.agent); len(n.due) > 0 {
 			<-n.due
-			n.upload(context.Background(), n)
+			n.upload(context.Background(), n, n.size)
 		}
 	}
 }
@@ -170,6 +177,27 @@ func TestLargestGroupLosesItsLeastRecentlyActiveWorkload(t *testing.T) {
 		}
 		if all := n.Report(0).Days; len(all) != MaxWorkloads || all["shop.job0"] != nil || all["bank.job"] == nil {
 			t.Errorf("got %d histories, and %v for the first of /shop", len(all), all["shop.job0"])
+		}
+	})
+}
+
+func TestRolloutInALargeClusterCausesFewAndSmallReports(t *testing.T) {
+	runNode(t, func(t *testing.T, n *node) {
+		const jobs = 10
+		n.size = 5000
+		for i := range jobs {
+			running := n.agent.Tasks
+			n.replace(fmt.Sprint("new", i), 100)
+			n.agent.Tasks = append(n.agent.Tasks, running...)
+			n.pass(time.Minute)
+		}
+		if n.reports != jobs/2 || len(n.sent.Days) != 2 {
+			t.Errorf("got %d reports, the last with %d workloads; want %d with 2", n.reports, len(n.sent.Days), jobs/2)
+		}
+
+		n.pass(time.Hour)
+		if len(n.sent.Days) != jobs {
+			t.Errorf("the hourly report has %d workloads, want %d", len(n.sent.Days), jobs)
 		}
 	})
 }
