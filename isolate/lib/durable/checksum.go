@@ -1,9 +1,11 @@
 package durable
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 )
@@ -17,11 +19,23 @@ var (
 	ErrChecksum = errors.New("its checksum is wrong")
 )
 
-// checksumOf returns the length and the CRC-32 of body.
-func checksumOf(body []byte) (sum [8]byte) {
-	binary.BigEndian.PutUint32(sum[:], uint32(len(body)))
-	binary.BigEndian.PutUint32(sum[4:], crc32.ChecksumIEEE(body))
+// checksum is the length and the CRC-32 of the bytes that have been written to it.
+type checksum struct{ length, crc uint32 }
+
+func (c *checksum) Write(b []byte) (int, error) {
+	c.length += uint32(len(b))
+	c.crc = crc32.Update(c.crc, crc32.IEEETable, b)
+	return len(b), nil
+}
+
+func (c checksum) encode() (sum [8]byte) {
+	binary.BigEndian.PutUint32(sum[:], c.length)
+	binary.BigEndian.PutUint32(sum[4:], c.crc)
 	return sum
+}
+
+func checksumOf(body []byte) [8]byte {
+	return checksum{uint32(len(body)), crc32.ChecksumIEEE(body)}.encode()
 }
 
 func writeWithChecksum(body []byte) func(*os.File) error {
@@ -30,6 +44,20 @@ func writeWithChecksum(body []byte) func(*os.File) error {
 		setChecksum(f.Name(), checksumOf(body))
 		return err
 	}
+}
+
+// WriteStream is like WriteFile for content that write produces in pieces.
+func WriteStream(path string, mode fs.FileMode, write func(io.Writer) error) error {
+	return Write(path, mode, func(f *os.File) error {
+		var sum checksum
+		w := bufio.NewWriterSize(io.MultiWriter(f, &sum), 32<<10)
+		if err := write(w); err != nil {
+			return err
+		}
+		err := w.Flush()
+		setChecksum(f.Name(), sum.encode())
+		return err
+	})
 }
 
 // ReadVerified reads a file, and compares it with its checksum if it has one. It also returns the content after a
