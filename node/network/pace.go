@@ -1,6 +1,7 @@
 package network
 
 import (
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -48,6 +49,12 @@ func (p *pacer) delay(now time.Time, followers int, canWait bool) time.Duration 
 		return 0
 	}
 	return max(time.Millisecond, time.Duration((1-limiter.TokensAt(now))*float64(interval)))
+}
+
+// nextUrgent returns the earliest time at which an urgent update may be sent. It saves computing one before then.
+func (p *pacer) nextUrgent(now time.Time) time.Time {
+	missing := max(0, 1-p.urgent.TokensAt(now))
+	return now.Add(time.Duration(math.Ceil(missing / float64(p.urgent.Limit()) * float64(time.Second))))
 }
 
 // catchUpDelay returns how long a follower delays the changes that a previous leader was still holding back. A new

@@ -40,7 +40,7 @@ func TestPublishedPortFollowsPoolsAndConstraints(t *testing.T) {
 			if opens {
 				open = append(open, string(id))
 			}
-			if part, _ := index.Select(id, nil); opens != (part.Entries["s/"+service] != nil) {
+			if part, _ := index.Select(id, nil); opens != (part.Entries()["s/"+service] != nil) {
 				t.Errorf("%s opens the port: %t, but its partial map disagrees", id, opens)
 			}
 		}

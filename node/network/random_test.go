@@ -233,12 +233,12 @@ func (w *randomWorld) checkAgainstFullBuild() {
 		w.Errorf("got the problems %q, want %q", got, want)
 	}
 	for id, f := range w.receivers.followers {
-		v := version{whole: want.table}
+		table := want.table
 		if f.request.getsPart(want.nodes) {
 			s, _ := want.index.Select(id, f.request.Part.Keys)
-			v = version{part: s.Entries}
+			table = new(replica.Table).WithChanges(s.Entries())
 		}
-		w.wantEqual(string(id), w.copies[id], v.table())
+		w.wantEqual(string(id), w.copies[id], table)
 	}
 }
 

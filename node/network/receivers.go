@@ -2,12 +2,12 @@ package network
 
 import (
 	"cmp"
-	"encoding/json"
+	"slices"
+	"sort"
 	"time"
 
 	"muster/node/netmap"
 	"muster/node/network/replica"
-	"muster/node/network/sets"
 )
 
 // Receivers computes the updates that the leader would send to a set of followers, for simulations. It shares the
@@ -16,89 +16,117 @@ type Receivers struct {
 	// Now enables pacing, if it is set. All updates count as urgent, so the leader would send no more than Receivers.
 	Now func() time.Time
 
-	pacers      map[*follower]*pacer
-	followers   map[netmap.NodeID]*follower
-	sent        map[*follower]*version
-	due         sets.Set[*follower] // new or delayed
+	followers   map[netmap.NodeID]*receiver
+	due         []*receiver // those that may need an update, sorted by their time
 	subscribers subscribers
 	latest      *Snapshot
+}
+
+// receiver is the state of one follower and of its sender.
+type receiver struct {
+	follower
+	pace  *pacer
+	sent  *heldVersion // nil before the first update
+	isDue bool
+	dueAt time.Time
 }
 
 // Add connects a follower without a map. With partial, it accepts a partial map, and requests keys.
 func (r *Receivers) Add(id netmap.NodeID, partial bool, keys ...netmap.Key) {
 	if r.followers == nil {
-		r.followers, r.sent = map[netmap.NodeID]*follower{}, map[*follower]*version{}
-		r.pacers = map[*follower]*pacer{}
+		r.followers = map[netmap.NodeID]*receiver{}
 	}
 	r.Remove(id)
-	f := &follower{id: id}
+	f := &receiver{id: id, pace: newPacer()}
 	if partial {
 		f.request.Part = &partRequest{Keys: keys}
 	}
-	r.followers[id], r.pacers[f] = f, newPacer()
-	r.due.Add(f)
+	r.followers[id] = f
+	r.markDue(f, time.Time{})
 }
 
 // Remove disconnects a follower.
 func (r *Receivers) Remove(id netmap.NodeID) {
 	if f := r.followers[id]; f != nil {
-		r.subscribers.remove(f)
-		r.due.Remove(f)
-		delete(r.sent, f)
-		delete(r.pacers, f)
+		r.subscribers.remove(&f.follower)
+		r.due = slices.DeleteFunc(r.due, func(other *receiver) bool { return other == f })
 		delete(r.followers, id)
 	}
 }
 
-// Send passes the encoded update of each affected follower to send. It must be called with every result of
-// Builder.Update. The first snapshot of another Builder makes all followers reconnect.
+func (r *Receivers) markDue(f *receiver, at time.Time) {
+	f.isDue = true
+	f.dueAt = at
+	r.due = slices.Insert(r.due, r.countDue(at), f)
+}
+
+// countDue returns the number of followers that are due at a time.
+func (r *Receivers) countDue(at time.Time) int {
+	return sort.Search(len(r.due), func(i int) bool { return r.due[i].dueAt.After(at) })
+}
+
+// Send passes the encoded update of each affected follower to send, which must not keep it. Send must be called with
+// every result of Builder.Update. The first snapshot of another Builder makes all followers reconnect.
 func (r *Receivers) Send(s *Snapshot, send func(id netmap.NodeID, frame []byte)) error {
-	affected := r.subscribers.affected(r.latest, s)
-	for _, f := range r.due.Take() {
-		affected.Add(f)
+	var now time.Time
+	if r.Now != nil {
+		now = r.Now()
 	}
+	r.subscribers.visitAffected(r.latest, s, func(affected *follower, _ bool) {
+		if f := r.followers[affected.id]; !f.isDue {
+			r.markDue(f, f.pace.nextUrgent(now))
+		}
+	})
 	reconnect := r.latest != nil && r.latest.index != s.index
 	r.latest = s
-	for _, f := range affected.Items() {
-		paced := r.Now != nil && !reconnect
-		if paced && r.pacers[f].urgent.TokensAt(r.Now()) < 1 {
-			r.due.Add(f)
-			continue
-		}
-		u := r.nextUpdate(f, reconnect)
-		if u.Empty() && !reconnect {
-			continue
-		}
-		if paced {
-			r.pacers[f].delay(r.Now(), len(r.followers), false)
-		}
-		frame, err := json.Marshal(update{Update: u})
+
+	count := r.countDue(now)
+	if reconnect {
+		count = len(r.due)
+	}
+	for _, f := range r.due[:count] {
+		f.isDue = false
+		encoded, err := r.nextFrame(f, reconnect)
 		if err != nil {
 			return err
 		}
-		send(f.id, frame)
+		if encoded == nil {
+			continue
+		}
+		if r.Now != nil && !reconnect {
+			f.pace.delay(now, len(r.followers), false)
+		}
+		send(f.id, encoded.data[framePrefix:])
+		encoded.release()
 	}
+	r.due = slices.Delete(r.due, 0, count)
 	return nil
 }
 
 // Delayed reports whether updates are waiting for another call of Send.
-func (r *Receivers) Delayed() bool { return r.due.Len() > 0 }
+func (r *Receivers) Delayed() bool { return len(r.due) > 0 }
 
-func (r *Receivers) nextUpdate(f *follower, reconnect bool) (u replica.Update) {
-	old, next := r.sent[f], &version{whole: r.latest.table}
+// nextFrame returns nil if the follower is up to date.
+func (r *Receivers) nextFrame(f *receiver, reconnect bool) (*frame, error) {
+	next := &version{whole: r.latest.table}
 	if f.request.getsPart(r.latest.nodes) {
 		if s, ok := r.latest.index.Select(f.id, f.request.Part.Keys); ok && !s.PreferWhole {
-			next = &version{part: s.Entries, selection: s}
+			next = &version{part: s}
 		}
 	}
-	defer next.selection.Release()
-	r.subscribers.set(f, next.selection.Topics)
-	if old == nil || reconnect {
-		u = next.entries().UpdateFromDigests(cmp.Or(old, &version{}).entries().Digests())
-		old = nil
+	defer next.part.Release()
+	r.subscribers.set(&f.follower, next.part.Topics)
+
+	var u replica.Update
+	if f.sent == nil || reconnect {
+		f.sent = cmp.Or(f.sent, &heldVersion{})
+		u = next.updateFromDigests(f.sent.digests())
 	} else {
-		u, _ = next.updateSince(old, f.id)
+		u, _ = next.updateSince(f.sent, f.id)
 	}
-	r.sent[f] = next.retain(old, u)
-	return u
+	f.sent.set(next)
+	if u.Empty() && !reconnect {
+		return nil, nil
+	}
+	return encodeFrame(update{Update: u})
 }

@@ -88,9 +88,9 @@ func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing
 		c.leader.mu.Lock()
 		c.leader.followers["client"].delayed = true
 		c.leader.mu.Unlock()
+		held := mapOf(client).Services[vipName].Backends
 		c.launch(fmt.Sprint(beforeSplit), "/web:80")
 		c.launch(fmt.Sprint(beforeSplit+1), "/web:80") // so that the removal does not undo the split
-		held := mapOf(client).Services[vipName].Backends
 		moved := held[slices.IndexFunc(held, func(b netmap.Backend) bool { return b.Node.Cell(4) != mapOf(client).Self.Cell(2) })]
 		c.killTask(string(moved.Node), "/web:80")
 		c.settle()
@@ -111,9 +111,10 @@ func TestBackendsOfAllowedClientsAndOfFailOpenServicesAreUrgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	table := new(replica.Table).WithChanges(entries)
 	for name, s := range m.Services {
 		u := replica.Update{Entries: replica.Entries{replica.BackendKey(name, "task"): []byte("{}")}}
-		if got, want := entries.CanWait(u, "self"), s.ID == "/webmail"; got != want {
+		if got, want := table.CanWait(u, "self"), s.ID == "/webmail"; got != want {
 			t.Errorf("a new backend of %s can wait: %v, want %v", s.ID, got, want)
 		}
 	}

@@ -3,8 +3,10 @@ package network
 import (
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -70,25 +72,33 @@ func save(dir string, m *netmap.Map) error {
 	if _, err := os.Stat(path); err != nil && len(m.Nodes)+len(m.Services)+len(m.Groups) == 0 {
 		return nil // do not create the file on a node that does not use the cluster network
 	}
-	data, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	previous := netmap.SubstitutePath(dir)
-	err = durable.WriteFile(path, data, 0o600)
+	// The whole map of a large cluster has tens of megabytes, so it is not encoded in memory.
+	err := durable.WriteStream(path, 0o600, func(w io.Writer) error {
+		return jsonv2.MarshalWrite(w, m, json.DefaultOptionsV1())
+	})
 	switch substitute := netmap.SubstitutePath(dir); {
 	case err == nil || substitute != previous:
 		return errors.Join(err, os.RemoveAll(previous))
 	case substitute != "":
 		// The tunnel and DNS learn of fetched entries only through a file, so no first connection would work.
-		substituteErr := errors.Join(durable.Swap(substitute, data, 0o600), os.Chmod(path, 0o600))
+		substituteErr := saveSubstitute(path, substitute, m)
 		if substituteErr == nil {
 			return err
 		}
 		err = errors.Join(err, substituteErr)
 	}
 	return fmt.Errorf("%w; %w", err, errMapNotShared)
+}
+
+// saveSubstitute writes the map to its substitute, and announces that to the watchers of path.
+func saveSubstitute(path, substitute string, m *netmap.Map) error {
+	data, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return errors.Join(durable.Swap(substitute, data, 0o600), os.Chmod(path, 0o600))
 }

@@ -1,9 +1,7 @@
 package network
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,7 +13,6 @@ import (
 	"muster/node/netmap/mapdelay"
 	"muster/node/network/replica"
 	"muster/node/network/subset"
-	"muster/p2p/host"
 )
 
 // wholeMapNodes is the number of nodes up to which they all get the whole map, unless they request otherwise.
@@ -26,67 +23,68 @@ const selectionsPerSecond, selectionBurst = 20, 200
 
 func selectionCost(entries int) int { return 1 + entries/250 }
 
-// version is a version of the map, or of the part that one follower holds.
+// version is the whole map, or the part that one follower should have.
 type version struct {
 	whole *replica.Table
-	part  replica.Entries // not a Table, which would take several times the memory
-	keys  []netmap.Key    // the request that part answers
-
-	selection subset.Selection // owns the memory of part, except in a result of retain
+	part  subset.Selection
+	keys  []netmap.Key // the request that part answers
 }
 
-// retain returns a copy of v that stays valid when its selection is released. It reuses the memory of old, which is
-// either nil or the version that u turns into v.
-func (v version) retain(old *version, u replica.Update) *version {
-	switch {
-	case v.whole != nil:
-		return &version{whole: v.whole}
-	case old == nil || old.whole != nil:
-		old, u.Entries = &version{part: make(replica.Entries, len(v.part))}, v.part
-	}
-	old.part.Apply(u.Entries)
-	old.keys = v.keys
-	return old
+// heldVersion is the version that a follower has been sent. Unlike a version, it outlasts the selection.
+type heldVersion struct {
+	whole *replica.Table
+	part  subset.Held // not a Table, which would take many times the memory
+	keys  []netmap.Key
 }
 
-func (v version) table() *replica.Table {
+func (h *heldVersion) set(v *version) {
+	h.whole, h.keys = v.whole, v.keys
 	if v.whole != nil {
-		return v.whole
+		h.part = subset.Held{}
+	} else {
+		v.part.CopyTo(&h.part)
 	}
-	return new(replica.Table).WithChanges(v.part)
 }
 
-// digestible is a *replica.Table or replica.Entries.
-type digestible interface {
-	Digests() []byte
-	UpdateFromDigests([]byte) replica.Update
+func (h *heldVersion) table() *replica.Table {
+	if h.whole != nil {
+		return h.whole
+	}
+	return new(replica.Table).WithChanges(h.part.Part().Entries())
 }
 
-func (v version) entries() digestible {
+func (h *heldVersion) digests() []byte {
+	if h.whole != nil {
+		return h.whole.Digests()
+	}
+	return h.part.Part().Digests()
+}
+
+func (v *version) updateFromDigests(digests []byte) replica.Update {
 	if v.whole != nil {
-		return v.whole
+		return v.whole.UpdateFromDigests(digests)
 	}
-	return v.part
+	return v.part.Part().UpdateFromDigests(digests)
 }
 
-func (v version) entry(key string) []byte {
+// nodeEntry returns the entry of the follower's own node, or nil.
+func (v *version) nodeEntry(follower netmap.NodeID) []byte {
 	if v.whole != nil {
-		return v.whole.Get(key)
+		return v.whole.Get(replica.NodeKey(follower))
 	}
-	return v.part[key]
+	return v.part.LocalNode()
 }
 
 // updateSince returns the update that turns old into v, and whether the follower can wait for it.
-func (v version) updateSince(old *version, follower netmap.NodeID) (u replica.Update, canWait bool) {
+func (v *version) updateSince(old *heldVersion, follower netmap.NodeID) (u replica.Update, canWait bool) {
 	if v.whole == nil && old.whole == nil {
-		u = v.part.UpdateSince(old.part)
-		return u, old.part.CanWait(u, follower)
+		return v.part.UpdateSince(&old.part)
 	}
 	if v.whole == nil { // much smaller than a deletion for each of the other entries
-		return v.part.UpdateFromDigests(nil), false
+		return v.updateFromDigests(nil), false
 	}
 	from := old.table()
-	u = v.table().UpdateSince(from)
+	u = v.whole.UpdateSince(from)
 	return u, from.CanWait(u, follower)
 }
 
@@ -111,15 +109,15 @@ func (l *Leader) versionFor(f *follower) *version {
 	} else if !f.partTooLarge() {
 		s, ok := latest.index.Select(f.id, r.Part.Keys)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
-			v = &version{part: s.Entries, keys: r.Part.Keys, selection: s}
+			v = &version{part: s, keys: r.Part.Keys}
 		} else {
 			f.wholeUntil = time.Now().Add(keyLifetime)
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.entries, f.hasWhole = len(v.part), v.whole != nil
-	l.subscribers.set(f, v.selection.Topics)
+	f.entries, f.hasWhole = v.part.Len(), v.whole != nil
+	l.subscribers.set(f, v.part.Topics)
 	if l.latest != latest {
 		notify(f.wake)
 	}
@@ -173,7 +171,7 @@ type sender struct {
 	pace     *pacer
 	signer   entrySigner
 
-	sent        *version
+	sent        *heldVersion // nil before the first update
 	sentProblem string
 	sentEntry   []byte
 	voter       bool
@@ -185,7 +183,7 @@ type sender struct {
 // awaitTurn waits until there may be something to send, and then for a slot in which to compute it.
 func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 	f, slots := s.follower, s.leader.slots
-	for {
+	for wake := f.wake; ; {
 		queue := slots.ordinary
 		if s.voter || s.ingress {
 			queue = slots.critical
@@ -197,9 +195,10 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 			queue = slots.priority
 		case <-s.due:
 		case <-f.wholeTimer:
-		case <-f.wake:
+		case <-wake:
 			if wait := time.Until(s.selectAfter); wait > 0 {
 				s.due = time.After(wait)
+				wake = nil // the next selection covers further changes
 				continue
 			}
 		}
@@ -216,12 +215,12 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 	if next == nil {
 		return nil, nil
 	}
-	defer next.selection.Release()
+	defer next.part.Release()
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
 	s.ingress, s.voter = f.request.Ingress, l.latest != nil && slices.Contains(l.latest.voters, f.id)
 	l.mu.Unlock()
-	signed, err := s.signer.sign(l.cluster, f.id, next.entry(replica.NodeKey(f.id)))
+	signed, err := s.signer.sign(l.cluster, f.id, next.nodeEntry(f.id))
 	if err != nil {
 		return nil, fmt.Errorf("sign the node's entry: %w", err)
 	}
@@ -231,10 +230,10 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 	onlyMap := u.Problem == s.sentProblem && u.SignedEntry == nil
 	canWait, requested := false, false
 	if s.sent == nil {
-		u.Update = next.entries().UpdateFromDigests(s.digests)
+		u.Update = next.updateFromDigests(s.digests)
 	} else {
 		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && onlyMap {
-			s.sent = next.retain(s.sent, u.Update)
+			s.sent.set(next)
 			return nil, nil
 		}
 		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
@@ -251,21 +250,30 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 			return nil, nil
 		}
 	}
-	old := cmp.Or(s.sent, next) // a first update consists of the buckets that it resets
-	s.sent, s.sentProblem, s.sentEntry = next.retain(s.sent, u.Update), u.Problem, signed
-	return s.encode(ctx, u, old, next)
+	s.selectAfter = s.pace.nextUrgent(time.Now())
+	write, err = s.encode(ctx, u, next)
+	if s.sent == nil {
+		s.sent = &heldVersion{}
+	}
+	s.sent.set(next)
+	s.sentProblem, s.sentEntry = u.Problem, signed
+	return write, err
 }
 
-// encode returns a function that writes u, which turns old into next.
-func (s *sender) encode(ctx context.Context, u update, old, next *version) (func(io.Writer) error, error) {
+// encode returns a function that writes u, which turns the sent version into next.
+func (s *sender) encode(ctx context.Context, u update, next *version) (func(io.Writer) error, error) {
 	if next.whole == nil || len(u.Entries) < minTransferEntries {
-		frame, err := json.Marshal(u)
+		frame, err := encodeFrame(u)
 		if err != nil {
 			return nil, err
 		}
-		return func(w io.Writer) error { return host.WriteRaw(w, maxUpdate, frame) }, nil
+		return frame.writeAndRelease, nil
 	}
-	t, err := newTransfer(u, next.whole.Difference(old.table(), u.Reset))
+	old := next.whole // a first update consists of the buckets that it resets
+	if s.sent != nil {
+		old = s.sent.table()
+	}
+	t, err := newTransfer(u, next.whole.Difference(old, u.Reset))
 	if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func (l *Leader) refreshVoters() {
 	}
 }
 
-// publish sends a version of the map to the followers that it affects, and returns their number. It marks the given
+// publish wakes the followers that a version of the map affects, and returns their number. It marks the given
 // requests as applied.
 func (l *Leader) publish(next *Snapshot, requests []*pendingRequest) (affected int) {
 	l.mu.Lock()
@@ -109,14 +109,14 @@ func (l *Leader) publish(next *Snapshot, requests []*pendingRequest) (affected i
 		r.from.answered, r.from.problem = true, r.problem
 		notify(r.from.requested)
 	}
-	for _, f := range l.subscribers.affected(l.latest, next).Items() {
-		if f.delayed && next.canWaitFor(f.id) {
-			l.subscribers.whole.Add(f) // its entries may have moved to other topics
-			continue
+	l.subscribers.visitAffected(l.latest, next, func(f *follower, canWait bool) {
+		alreadyWoken := len(f.wake) > 0
+		if alreadyWoken || (f.delayed && canWait && !next.changed.HasNode(f.id)) {
+			return
 		}
 		notify(f.wake)
 		affected++
-	}
+	})
 	l.latest = next
 	return affected
 }

@@ -206,9 +206,7 @@ func TestPresentedNodeIsRevocableAfterRestart(t *testing.T) {
 					if event.Load() != "denied" {
 						return nil, errNoSource
 					}
-					denial := replica.Entries{}
-					denial.SetScope(&netmap.Scope{Keys: keys})
-					return denial, nil
+					return replica.Part{replica.ScopeEntry(&netmap.Scope{Keys: keys})}.Entries(), nil
 				}
 			})
 			if c.settle(); mapOf(restarted).Nodes["peer"] == nil {

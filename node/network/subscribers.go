@@ -1,7 +1,6 @@
 package network
 
 import (
-	"maps"
 	"slices"
 
 	"muster/node/netmap"
@@ -44,29 +43,31 @@ func (s *Snapshot) apply(d replica.Delta, nodes int, voters []netmap.NodeID) (*S
 	return next, nil
 }
 
-// canWaitFor reports whether a node can wait for the changes since the previous version, without selecting its part.
-func (s *Snapshot) canWaitFor(id netmap.NodeID) bool {
-	return s.canWait && s.nodes > wholeMapNodes && !s.changed.HasNode(id)
-}
-
 // subscribers records which followers a change of the map can affect. The zero value has none.
 type subscribers struct {
 	whole   sets.Set[*follower]
 	byTopic sets.Multi[subset.Topic, *follower]
 }
 
-// set subscribes a follower to topics, or to the whole map if there are none.
+// set subscribes a follower to topics, which are sorted, or to the whole map if there are none.
 func (s *subscribers) set(f *follower, topics []subset.Topic) {
-	if !slices.Equal(f.topics, topics) {
-		s.remove(f)
-		if s.byTopic == nil {
-			s.byTopic = sets.Multi[subset.Topic, *follower]{}
-		}
-		f.topics = slices.Clone(topics)
-		for _, t := range topics {
-			s.byTopic.Add(t, f)
+	if s.byTopic == nil {
+		s.byTopic = sets.Multi[subset.Topic, *follower]{}
+	}
+	for old, next := f.topics, topics; len(old)+len(next) > 0; {
+		switch {
+		case len(next) == 0 || (len(old) > 0 && old[0] < next[0]):
+			s.byTopic.Remove(old[0], f)
+			old = old[1:]
+		case len(old) == 0 || next[0] < old[0]:
+			s.byTopic.Add(next[0], f)
+			next = next[1:]
+		default:
+			old, next = old[1:], next[1:]
 		}
 	}
+	f.topics = append(f.topics[:0], topics...)
+
 	if len(topics) == 0 {
 		s.whole.Add(f)
 	} else {
@@ -82,18 +83,28 @@ func (s *subscribers) remove(f *follower) {
 	f.topics = nil
 }
 
-// affected returns the followers whose maps may differ between two successive versions. old may be nil.
-func (s *subscribers) affected(old, next *Snapshot) (all sets.Set[*follower]) {
+// visitAffected visits the followers whose maps may differ between two successive versions, some of them repeatedly.
+// canWait means that the change is not urgent for the nodes that it is not about. old may be nil.
+func (s *subscribers) visitAffected(old, next *Snapshot, visit func(f *follower, canWait bool)) {
 	if old == next {
-		return all
+		return
 	}
-	all.AddAll(s.whole)
-	topics := maps.Keys(next.changed)
-	if old == nil || old.index != next.index || old.nodes > wholeMapNodes != (next.nodes > wholeMapNodes) {
-		topics = maps.Keys(s.byTopic)
+	isLarge := next.nodes > wholeMapNodes
+	for _, f := range s.whole.Items() {
+		visit(f, isLarge && next.canWait)
 	}
-	for t := range topics {
-		all.AddAll(s.byTopic[t])
+
+	if old == nil || old.index != next.index || (old.nodes > wholeMapNodes) != isLarge {
+		for _, followers := range s.byTopic {
+			for _, f := range followers.Items() {
+				visit(f, false)
+			}
+		}
+		return
 	}
-	return all
+	for t, urgent := range next.changed {
+		for _, f := range s.byTopic[t].Items() {
+			visit(f, isLarge && !urgent)
+		}
+	}
 }

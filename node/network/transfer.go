@@ -3,9 +3,12 @@ package network
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"io"
 	"iter"
+	"sync"
 
 	"golang.org/x/time/rate"
 
@@ -22,19 +25,15 @@ const (
 // same time, and a slow one must not keep a copy of it in the leader's memory.
 type transfer struct {
 	entries iter.Seq2[string, json.RawMessage]
-	tail    []byte // the other fields of the update, and its closing brace
+	tail    []byte // see encodeTail
 	size    int
 }
 
 // newTransfer returns the transfer of u. entries must yield u.Entries, which the transfer does not keep.
 func newTransfer(u update, entries iter.Seq2[string, json.RawMessage]) (*transfer, error) {
-	u.Entries = nil
-	tail, err := json.Marshal(u)
+	tail, err := encodeTail(u)
 	if err != nil {
 		return nil, err
-	}
-	if tail[0] = ','; len(tail) == len("{}") {
-		tail = tail[1:]
 	}
 	t := &transfer{entries: entries, tail: tail}
 	for piece := range t.pieces {
@@ -43,22 +42,45 @@ func newTransfer(u update, entries iter.Seq2[string, json.RawMessage]) (*transfe
 	return t, nil
 }
 
+// An encoded update consists of updateHead, the entries and the result of encodeTail.
+const updateHead = `{"entries":{`
+
+// encodeTail closes the entries, and encodes the other fields of an update.
+func encodeTail(u update) ([]byte, error) {
+	u.Entries = nil
+	if u.Empty() && u.Problem == "" && len(u.SignedEntry) == 0 {
+		return []byte("}}"), nil
+	}
+	fields, err := json.Marshal(u)
+	if err != nil {
+		return nil, err
+	}
+	return append([]byte("},"), fields[1:]...), nil
+}
+
+// appendEntry copies the value, whereas json.Marshal would parse it again for each follower.
+func appendEntry(b []byte, first bool, key string, value json.RawMessage) []byte {
+	if !first {
+		b = append(b, ',')
+	}
+	b, _ = jsontext.AppendQuote(b, key) // replaces invalid UTF-8, as json.Marshal does
+	if value == nil {
+		return append(b, ":null"...)
+	}
+	return append(append(b, ':'), value...)
+}
+
 // pieces yields the encoded update. A piece is valid until the next one.
 func (t *transfer) pieces(yield func([]byte) bool) {
-	piece, separator := []byte(`{"entries":{`), ""
+	piece, first := []byte(updateHead), true
 	for key, value := range t.entries {
-		if value == nil {
-			value = json.RawMessage("null")
-		}
-		quoted, _ := json.Marshal(key) // strings always encode
-		piece = append(append(piece, separator...), quoted...)
-		piece = append(append(piece, ':'), value...)
+		piece = appendEntry(piece, first, key, value)
 		if !yield(piece) {
 			return
 		}
-		piece, separator = piece[:0], ","
+		piece, first = piece[:0], false
 	}
-	yield(append(append(piece, '}'), t.tail...))
+	yield(append(piece, t.tail...))
 }
 
 func (t *transfer) write(w io.Writer) error {
@@ -72,6 +94,37 @@ func (t *transfer) write(w io.Writer) error {
 		}
 	}
 	return out.Flush()
+}
+
+// frame is an update that is encoded in memory, with its length prefix.
+type frame struct{ data []byte }
+
+var idleFrames = sync.Pool{New: func() any { return &frame{} }}
+
+const framePrefix = 4 // bytes; see host.WriteFrameSize
+
+func encodeFrame(u update) (*frame, error) {
+	tail, err := encodeTail(u)
+	if err != nil {
+		return nil, err
+	}
+	f, first := idleFrames.Get().(*frame), true
+	f.data = append(append(f.data[:0], make([]byte, framePrefix)...), updateHead...)
+	for key, value := range u.Entries {
+		f.data = appendEntry(f.data, first, key, value)
+		first = false
+	}
+	f.data = append(f.data, tail...)
+	binary.BigEndian.PutUint32(f.data, uint32(len(f.data)-framePrefix))
+	return f, nil
+}
+
+func (f *frame) release() { idleFrames.Put(f) }
+
+func (f *frame) writeAndRelease(w io.Writer) error {
+	defer f.release()
+	_, err := w.Write(f.data)
+	return err
 }
 
 // transferLimits holds the rates of transfers, in bytes. Ingress nodes must not queue behind the workers, but need a

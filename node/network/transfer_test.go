@@ -26,18 +26,23 @@ func FuzzTransferDecodesLikeAnOrdinaryFrame(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			encoded, err := encodeFrame(u)
+			if err != nil {
+				t.Fatal(err)
+			}
 			var wire bytes.Buffer
-			var got, want update
+			var got, gotSmall, want update
 			for _, err := range []error{
-				streamed.write(&wire), host.WriteFrame(&wire, maxUpdate, u),
-				host.ReadFrame(&wire, maxUpdate, &got), host.ReadFrame(&wire, maxUpdate, &want),
+				streamed.write(&wire), encoded.writeAndRelease(&wire), host.WriteFrame(&wire, maxUpdate, u),
+				host.ReadFrame(&wire, maxUpdate, &got), host.ReadFrame(&wire, maxUpdate, &gotSmall),
+				host.ReadFrame(&wire, maxUpdate, &want),
 			} {
 				if err != nil {
 					t.Fatal(err)
 				}
 			}
-			if !reflect.DeepEqual(got, want) {
-				t.Errorf("got %+v, want %+v", got, want)
+			if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(gotSmall, want) {
+				t.Errorf("got %+v and %+v, want %+v", got, gotSmall, want)
 			}
 		}
 	})
@@ -105,10 +110,12 @@ func TestWorkersAndIngressNodesHaveSeparateTransferLimits(t *testing.T) {
 }
 
 func TestReturnToAPartListsNoDeletions(t *testing.T) {
-	part := replica.Entries{"a": json.RawMessage("1")}
-	whole := new(replica.Table).WithChanges(part).WithChanges(replica.Entries{"b": json.RawMessage("2")})
-	u, _ := version{part: part}.updateSince(&version{whole: whole}, "")
-	if got := whole.WithChanges(whole.Changes(u)); !reflect.DeepEqual(u.Entries, part) || got.Len() != 1 {
+	s := newFleet(t, 3).update()
+	part, _ := s.index.Select(netmap.NodeID(fleetNode(0)), nil)
+	whole := s.table.WithChanges(replica.Entries{"b": json.RawMessage("2")})
+	u, _ := (&version{part: part}).updateSince(&heldVersion{whole: whole}, "")
+	got := whole.WithChanges(whole.Changes(u))
+	if !reflect.DeepEqual(u.Entries, part.Entries()) || got.Len() != part.Len() {
 		t.Errorf("the update has the entries %v and leaves %d, want only the part", u.Entries, got.Len())
 	}
 }

@@ -135,7 +135,7 @@ func (s restoreScenario) sendPart(t *testing.T, f *Follower) {
 	for range restoreNodes {
 		keys, _ := f.demand.current(time.Now())
 		part, _ := index.Select("self", keys)
-		next, err := replica.Apply(&netmap.Map{Self: "self"}, part.Entries)
+		next, err := replica.Apply(&netmap.Map{Self: "self"}, part.Entries())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -100,23 +100,29 @@ func (d *decoder) markChanged(name string) {
 	}
 }
 
+// applyBackends merges the changes into old, which is sorted by task ID. It compares only a few of the old backends.
 func applyBackends(old []netmap.Backend, changed map[string]*netmap.Backend) []netmap.Backend {
-	next := make([]netmap.Backend, 0, len(old)+len(changed))
-	for _, b := range old {
-		if _, replaced := changed[b.Task]; !replaced {
-			next = append(next, b)
-		}
+	if len(changed) == 0 {
+		return old
 	}
-	for _, b := range changed {
-		if b != nil {
+	next := make([]netmap.Backend, 0, len(old)+len(changed))
+	for _, task := range slices.Sorted(maps.Keys(changed)) {
+		i, found := slices.BinarySearchFunc(old, task, func(b netmap.Backend, task string) int {
+			return cmp.Compare(b.Task, task)
+		})
+		next = append(next, old[:i]...)
+		old = old[i:]
+		if found {
+			old = old[1:]
+		}
+		if b := changed[task]; b != nil {
 			next = append(next, *b)
 		}
 	}
-	if len(next) == 0 {
+	if len(next)+len(old) == 0 {
 		return nil
 	}
-	slices.SortFunc(next, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
-	return next
+	return append(next, old...)
 }
 
 // decodeInto sets m[key] to the decoded value, or deletes the key if the value is null.

@@ -26,7 +26,7 @@ type Delta struct {
 func Diff(old, next *netmap.Map) (Entries, error) {
 	entries, err := Compare(old, next).Encode()
 	if err == nil && !reflect.DeepEqual(old.Scope, next.Scope) {
-		entries.SetScope(next.Scope)
+		entries[scopeKey] = ScopeEntry(next.Scope).Value
 	}
 	return entries, err
 }

@@ -30,53 +30,64 @@ func ServiceKey(name string) string { return serviceKeys + name }
 // BackendKey returns the key of a backend's entry.
 func BackendKey(service, task string) string { return backendKeys + service + "/" + task }
 
+// ServiceOfBackend returns the name of the service in a BackendKey, or "" for any other key.
+func ServiceOfBackend(key string) string {
+	rest, isBackend := strings.CutPrefix(key, backendKeys)
+	if !isBackend {
+		return ""
+	}
+	service, _, _ := strings.Cut(rest, "/")
+	return service
+}
+
 // JobTaskKey returns the key of a job task's entry.
 func JobTaskKey(task string) string { return jobTaskKeys + task }
 
 // GroupKey returns the key of a group's entry.
 func GroupKey(id string) string { return groupKeys + id }
 
-// SetScope marks the entries as a partial map.
-func (e Entries) SetScope(s *netmap.Scope) {
-	e[scopeKey], _ = json.Marshal(s) // strings and numbers always encode
+// ScopeEntry returns the entry that marks a partial map.
+func ScopeEntry(s *netmap.Scope) *Entry {
+	value, _ := json.Marshal(s) // strings and numbers always encode
+	return NewEntry(scopeKey, value)
 }
 
 // CanWait reports whether the node self, which has the table t, suffers no failed connections from receiving an update
 // late. That is the case if the update only adds or changes other nodes, or backends that the node does not use yet.
-func (t *Table) CanWait(u Update, self netmap.NodeID) bool { return getter(t.Get).canWait(u, self) }
-
-// CanWait is like Table.CanWait.
-func (e Entries) CanWait(u Update, self netmap.NodeID) bool {
-	return getter(func(key string) json.RawMessage { return e[key] }).canWait(u, self)
+func (t *Table) CanWait(u Update, self netmap.NodeID) bool {
+	return t.CanWaitReplacing(u, self, t.Entry)
 }
 
-type getter func(key string) json.RawMessage
-
-func (get getter) canWait(u Update, self netmap.NodeID) bool {
+// CanWaitReplacing is like CanWait for a node that has only a part of t. replaced returns the node's current version of
+// an entry of u, or nil.
+func (t *Table) CanWaitReplacing(u Update, self netmap.NodeID, replaced func(key string) *Entry) bool {
 	for key, value := range u.Entries {
 		id, isNode := strings.CutPrefix(key, nodeKeys)
-		otherNode := isNode && id != string(self) && !isDeletion(value)
-		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !get.isReadyBackend(key) && !get.hasUrgentService(key)) {
+		if isNode && id != string(self) && !isDeletion(value) {
+			continue
+		}
+		service := ServiceOfBackend(key)
+		if service == "" || replaced(key).Urgent() || t.Entry(ServiceKey(service)).Urgent() {
 			return false
 		}
 	}
 	return len(u.Reset) == 0
 }
 
-// isReadyBackend searches the entry instead of decoding it, because the leader calls it for every follower. The pattern
-// cannot occur inside a JSON string, where quotes are escaped.
-func (get getter) isReadyBackend(key string) bool {
-	return bytes.Contains(get(key), []byte(`"state":"`+netmap.Ready+`"`))
-}
-
 // urgentFields mark the services whose backends matter even if they are not ready. Access rules apply only to known
 // servers and clients, and with FailOpen, unready backends get connections.
-var urgentFields = [][]byte{[]byte(`"allow_from":`), []byte(`"allowed":`), []byte(`"networks":`), []byte(`"fail_open":`)}
+var urgentFields = []string{`"allow_from":`, `"allowed":`, `"networks":`, `"fail_open":`}
 
-func (get getter) hasUrgentService(key string) bool {
-	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
-	service := get(ServiceKey(name))
-	has := func(field []byte) bool { return bytes.Contains(service, field) }
-	resolvesToBackends := has([]byte(`"direct":`)) && !has([]byte(`"uses_vip":`))
+// isUrgent searches an entry instead of decoding it. The patterns cannot occur inside a JSON string, where quotes are
+// escaped.
+func isUrgent(key string, value []byte) bool {
+	has := func(field string) bool { return bytes.Contains(value, []byte(field)) }
+	if strings.HasPrefix(key, backendKeys) {
+		return has(`"state":"` + string(netmap.Ready) + `"`)
+	}
+	if !strings.HasPrefix(key, serviceKeys) {
+		return false
+	}
+	resolvesToBackends := has(`"direct":`) && !has(`"uses_vip":`)
 	return resolvesToBackends || slices.ContainsFunc(urgentFields, has)
 }

@@ -55,9 +55,15 @@ func (t *Table) Len() (n int) {
 	return n
 }
 
+// Entry returns an entry, or nil.
+func (t *Table) Entry(key string) *Entry { return t.buckets[bucketOf(key)].get(key, pathOf(key), 0) }
+
 // Get returns the value of an entry, or nil.
 func (t *Table) Get(key string) json.RawMessage {
-	return t.buckets[bucketOf(key)].get(key, pathOf(key), 0)
+	if e := t.Entry(key); e != nil {
+		return e.Value
+	}
+	return nil
 }
 
 // WithChanges returns a table with the changes applied.
@@ -65,13 +71,10 @@ func (t *Table) WithChanges(changes Entries) *Table {
 	if len(changes) == 0 {
 		return t
 	}
-	var byBucket [numBuckets][]*entry
+	var byBucket [numBuckets][]*Entry
 	for key, value := range changes {
-		e, i := &entry{key: key, path: pathOf(key)}, bucketOf(key)
-		if !isDeletion(value) {
-			e.value, e.digest = value, hashOf(key, value)
-		}
-		byBucket[i] = append(byBucket[i], e)
+		i := bucketOf(key)
+		byBucket[i] = append(byBucket[i], NewEntry(key, value))
 	}
 	next := &Table{}
 	for i, b := range t.buckets {
@@ -99,37 +102,6 @@ func (t *Table) Difference(old *Table, reset []int) iter.Seq2[string, json.RawMe
 	}
 }
 
-// Apply changes e in place.
-func (e Entries) Apply(changes Entries) {
-	for key, value := range changes {
-		if isDeletion(value) {
-			delete(e, key)
-		} else {
-			e[key] = value
-		}
-	}
-}
-
-// UpdateSince returns the update that turns old into e.
-func (e Entries) UpdateSince(old Entries) Update {
-	return Update{Entries: maps.Collect(e.difference(old))}
-}
-
-func (e Entries) difference(old Entries) iter.Seq2[string, json.RawMessage] {
-	return func(yield func(string, json.RawMessage) bool) {
-		for key := range old {
-			if _, kept := e[key]; !kept && !yield(key, nil) {
-				return
-			}
-		}
-		for key, value := range e {
-			if !bytes.Equal(old[key], value) && !yield(key, value) {
-				return
-			}
-		}
-	}
-}
-
 // Digests returns the hashes of the table's buckets. The leader passes them to UpdateFromDigests to find the buckets
 // that differ.
 func (t *Table) Digests() (out []byte) {
@@ -143,27 +115,6 @@ func (t *Table) Digests() (out []byte) {
 func (t *Table) UpdateFromDigests(digests []byte) Update {
 	reset := differingBuckets(t.Digests(), digests)
 	return Update{Reset: reset, Entries: maps.Collect(t.Difference(t, reset))}
-}
-
-// Digests is like Table.Digests.
-func (e Entries) Digests() []byte {
-	out := make([]byte, 8*numBuckets)
-	for key, value := range e {
-		digest := out[8*bucketOf(key):]
-		binary.BigEndian.PutUint64(digest, binary.BigEndian.Uint64(digest)^hashOf(key, value))
-	}
-	return out
-}
-
-// UpdateFromDigests is like Table.UpdateFromDigests.
-func (e Entries) UpdateFromDigests(digests []byte) Update {
-	u := Update{Reset: differingBuckets(e.Digests(), digests), Entries: Entries{}}
-	for key, value := range e {
-		if slices.Contains(u.Reset, bucketOf(key)) {
-			u.Entries[key] = value
-		}
-	}
-	return u
 }
 
 func differingBuckets(own, other []byte) (buckets []int) {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"encoding/json"
 	"hash/maphash"
 	"slices"
@@ -19,13 +18,7 @@ type trie struct {
 	digest   uint64 // XOR of the entries' digests
 	size     int
 	children *[1 << childBits]*trie // nil in a leaf
-	entries  []*entry               // only in a leaf
-}
-
-type entry struct {
-	key          string
-	value        json.RawMessage // nil in a change that deletes the entry
-	path, digest uint64
+	entries  []*Entry               // only in a leaf
 }
 
 var pathSeed = maphash.MakeSeed()
@@ -41,20 +34,20 @@ func (t *trie) orEmpty() trie {
 	return *t
 }
 
-func (t *trie) get(key string, path uint64, depth int) json.RawMessage {
+func (t *trie) get(key string, path uint64, depth int) *Entry {
 	for ; t != nil && t.children != nil; depth++ {
 		t = t.children[childAt(path, depth)]
 	}
 	for _, e := range t.orEmpty().entries {
-		if e.path == path && e.key == key {
-			return e.value
+		if e.path == path && e.Key == key {
+			return e
 		}
 	}
 	return nil
 }
 
 // withChanges returns a trie with the changes applied. It may overwrite the slice.
-func (t *trie) withChanges(changes []*entry, depth int) *trie {
+func (t *trie) withChanges(changes []*Entry, depth int) *trie {
 	if len(changes) == 0 {
 		return t
 	}
@@ -68,7 +61,7 @@ func (t *trie) withChanges(changes []*entry, depth int) *trie {
 		}
 		next.children = new([1 << childBits]*trie)
 	}
-	var byChild [1 << childBits][]*entry
+	var byChild [1 << childBits][]*Entry
 	for _, e := range changes {
 		i := childAt(e.path, depth)
 		byChild[i] = append(byChild[i], e)
@@ -85,17 +78,17 @@ func (t *trie) withChanges(changes []*entry, depth int) *trie {
 	return next
 }
 
-func mergeEntries(old, changes []*entry) []*entry {
+func mergeEntries(old, changes []*Entry) []*Entry {
 	all := slices.Grow(changes, len(old))
 	for _, e := range old {
-		if !slices.ContainsFunc(changes, func(c *entry) bool { return c.key == e.key }) {
+		if !slices.ContainsFunc(changes, func(c *Entry) bool { return c.Key == e.Key }) {
 			all = append(all, e)
 		}
 	}
-	return slices.DeleteFunc(all, func(e *entry) bool { return e.value == nil })
+	return slices.DeleteFunc(all, func(e *Entry) bool { return e.Value == nil })
 }
 
-func newLeaf(entries []*entry) *trie {
+func newLeaf(entries []*Entry) *trie {
 	if len(entries) == 0 {
 		return nil
 	}
@@ -107,9 +100,9 @@ func newLeaf(entries []*entry) *trie {
 }
 
 // walk visits the entries until visit returns false, and reports whether it has visited all.
-func (t *trie) walk(visit func(*entry) bool) bool {
+func (t *trie) walk(visit func(*Entry) bool) bool {
 	if t == nil || t.children == nil {
-		return !slices.ContainsFunc(t.orEmpty().entries, func(e *entry) bool { return !visit(e) })
+		return !slices.ContainsFunc(t.orEmpty().entries, func(e *Entry) bool { return !visit(e) })
 	}
 	for _, child := range t.children {
 		if !child.walk(visit) {
@@ -126,9 +119,9 @@ func (t *trie) difference(old *trie, depth int, yield func(string, json.RawMessa
 		return true
 	}
 	if from.children == nil || to.children == nil {
-		deleted := func(e *entry) bool { return t.get(e.key, e.path, depth) != nil || yield(e.key, nil) }
-		changed := func(e *entry) bool {
-			return bytes.Equal(old.get(e.key, e.path, depth), e.value) || yield(e.key, e.value)
+		deleted := func(e *Entry) bool { return t.get(e.Key, e.path, depth) != nil || yield(e.Key, nil) }
+		changed := func(e *Entry) bool {
+			return e.Equal(old.get(e.Key, e.path, depth)) || yield(e.Key, e.Value)
 		}
 		return old.walk(deleted) && t.walk(changed)
 	}

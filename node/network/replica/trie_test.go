@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -23,11 +25,24 @@ func TestLargeTableBehavesLikeEntries(t *testing.T) {
 		}
 		old, before := table, maps.Clone(want)
 		table = table.WithChanges(changes)
-		want.Apply(changes)
-		if !reflect.DeepEqual(table.UpdateFromDigests(old.Digests()), want.UpdateFromDigests(old.Digests())) {
+		maps.Copy(want, changes)
+		maps.DeleteFunc(want, func(_ string, value json.RawMessage) bool { return value == nil })
+		var part Part
+		difference := Entries{}
+		for key := range before {
+			difference[key] = nil
+		}
+		for key, value := range want {
+			part = append(part, NewEntry(key, value))
+			difference[key] = value
+			if bytes.Equal(value, before[key]) {
+				delete(difference, key)
+			}
+		}
+		if !reflect.DeepEqual(table.UpdateFromDigests(old.Digests()), part.UpdateFromDigests(old.Digests())) {
 			t.Fatalf("step %d: the digests are wrong", step)
 		}
-		if table.Len() != len(want) || !reflect.DeepEqual(table.UpdateSince(old), want.UpdateSince(before)) {
+		if table.Len() != len(want) || !reflect.DeepEqual(table.UpdateSince(old).Entries, difference) {
 			t.Fatalf("step %d: the size or the difference from the previous version is wrong", step)
 		}
 	}

@@ -46,6 +46,19 @@ func randomTarget(r *rand.Rand) *netmap.Map {
 	return m
 }
 
+// lostUrgentContent reports whether a node or a ready task of old is missing or different in next.
+func lostUrgentContent(old, next *list) bool {
+	kept := map[uint64]bool{}
+	for _, t := range next.tasks.Items() {
+		kept[t.digest] = true
+	}
+	for _, n := range next.nodes.Items() {
+		kept[n.entry.Digest()] = true
+	}
+	return slices.ContainsFunc(old.tasks.Items(), func(t *task) bool { return t.State == netmap.Ready && !kept[t.digest] }) ||
+		slices.ContainsFunc(old.nodes.Items(), func(n *node) bool { return !kept[n.entry.Digest()] })
+}
+
 func TestUpdatedIndexEqualsNewIndex(t *testing.T) {
 	r, m := rand.New(rand.NewPCG(1, 3)), randomMap(0)
 	x, old := indexOf(t, m), indexOf(t, m)
@@ -57,8 +70,14 @@ func TestUpdatedIndexEqualsNewIndex(t *testing.T) {
 		table := tableOf(t, next)
 		changed, want := x.Apply(replica.Compare(m, next), table, voters), NewIndex(next, table, voters)
 		for topic := range union(x.lists, union(old.lists, want.lists)) {
-			if got := describe(x.get(topic)); got != describe(want.get(topic)) || changed[topic] != want.differs(old, topic) {
-				t.Fatalf("step %d: %+v is %v (changed: %v), want %v", step, topic, got, changed[topic], describe(want.get(topic)))
+			_, isChanged := changed[topic]
+			if got := describe(x.get(topic)); got != describe(want.get(topic)) || isChanged != want.differs(old, topic) {
+				t.Fatalf("step %d: %+v is %v (changed: %v), want %v", step, topic, got, isChanged, describe(want.get(topic)))
+			}
+		}
+		for topic, urgent := range changed {
+			if !urgent && lostUrgentContent(old.get(topic), x.get(topic)) {
+				t.Fatalf("step %d: the change of %v does not count as urgent", step, topic)
 			}
 		}
 		if len(x.lists) != len(want.lists) || len(x.pools) != len(want.pools) || len(x.workloads) != len(want.workloads) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"hash/maphash"
 	"runtime"
-	"strings"
 	"sync"
 
 	"muster/node/netmap"
@@ -13,7 +12,10 @@ import (
 )
 
 // Topic identifies a list in the Index. A selection can change only if one of the topics that it has read changes.
-type Topic struct {
+type Topic uint64
+
+// topicKey holds the parts from which a Topic is hashed.
+type topicKey struct {
 	kind     kind
 	cell     uint32
 	of, site string
@@ -21,7 +23,7 @@ type Topic struct {
 
 type kind uint8
 
-// The comments give the meaning of Topic.of, and the content.
+// The comments give the meaning of topicKey.of, and the content.
 const (
 	everywhere    kind = iota // the common entries, the voters, and services with literal VIPs or ports on all nodes
 	bySelector                // the selector of a published port: the services that have such a port
@@ -38,6 +40,7 @@ const (
 	servicePools              // a large service: its pools at the site, or in the cluster
 	sparePools                // a pool: the pool of its tasks outside the site
 	poolTasks                 // a pool: the tasks of a cell
+	subcellTasks              // a pool: the tasks of a subcell
 	inDomain                  // a domain: the services directly in it
 	belowDomain               // a domain: the services at any depth
 	usedTLDs                  // a domain: its entry in netmap.Scope.TLDs
@@ -45,14 +48,9 @@ const (
 	admitting                 // an entry of allowFrom: the workloads that have it
 )
 
-func keyTopic(k netmap.Key) Topic { return Topic{kind: byKey, of: string(k)} }
+func keyTopic(k netmap.Key) topicKey { return topicKey{kind: byKey, of: string(k)} }
 
-func compareTopics(a, b Topic) int {
-	if a.kind != b.kind {
-		return cmp.Compare(a.kind, b.kind)
-	}
-	return cmp.Or(strings.Compare(a.of, b.of), strings.Compare(a.site, b.site), cmp.Compare(a.cell, b.cell))
-}
+func (k topicKey) topic() Topic { return Topic(hash(k)) }
 
 // list is the content of a topic.
 type list struct {
@@ -63,21 +61,20 @@ type list struct {
 	tasks     sets.Set[*task]
 	pools     sets.Set[*pool]
 	labels    []string
-}
 
-// entry is an encoded entry of the map. The zero value stands for none.
-type entry struct {
-	key    string
-	value  []byte
-	digest uint64
+	// These fields are set only during Apply.
+	edited       bool
+	urgent       bool // see ChangedTopics
+	digestBefore uint64
 }
 
 // Index holds the whole map, arranged by topic. It is safe for concurrent use.
 type Index struct {
 	mu     sync.RWMutex
+	table  *replica.Table
 	lists  map[Topic]*list
 	ranges netmap.Ranges
-	common map[string]entry // the ranges and the groups, which every node gets
+	common map[string]*replica.Entry // the ranges and the groups, which every node gets
 
 	nodes     map[netmap.NodeID]*node
 	voters    []netmap.NodeID
@@ -97,8 +94,7 @@ type Index struct {
 
 // pendingUpdate is the state of one call of Apply.
 type pendingUpdate struct {
-	table          *replica.Table
-	edited         map[*list]uint64 // the digest that each list had before
+	edited         []*list
 	staleWorkloads sets.Set[*workload]
 	staleTasks     sets.Set[*task]
 	stalePools     sets.Set[*pool]
@@ -111,7 +107,7 @@ func hash[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
 // NewIndex indexes a whole map. table holds its entries.
 func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Index {
 	x := &Index{
-		lists: map[Topic]*list{}, common: map[string]entry{}, nodes: map[netmap.NodeID]*node{},
+		lists: map[Topic]*list{}, common: map[string]*replica.Entry{}, nodes: map[netmap.NodeID]*node{},
 		counts:    nodeCounts{sites: sets.Counts[string]{}, hostDomains: sets.Counts[string]{}, hostLabels: sets.Counts[int]{}},
 		workloads: map[workloadID]*workload{}, tlds: sets.Counts[string]{}, tasks: map[string]*task{},
 		tasksByNode: sets.Multi[netmap.NodeID, *task]{}, pools: map[poolClass]*pool{},
@@ -121,19 +117,23 @@ func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Inde
 	return x
 }
 
-// ChangedTopics is the set of topics whose content an update has changed.
+// ChangedTopics holds the topics whose content an update has changed. The value is false if a node that reads the
+// topic can wait for the change: it has only added nodes, or affects only tasks that the node does not use yet. A task
+// that is in use and moves to another topic is urgent, because its readers have to subscribe to that topic.
 type ChangedTopics map[Topic]bool
 
 // HasNode reports whether a node or its tasks have changed.
 func (c ChangedTopics) HasNode(id netmap.NodeID) bool {
-	return c[keyTopic(netmap.NodeKey(id))] || c[Topic{kind: nodeTasks, of: string(id)}]
+	_, node := c[keyTopic(netmap.NodeKey(id)).topic()]
+	_, tasks := c[topicKey{kind: nodeTasks, of: string(id)}.topic()]
+	return node || tasks
 }
 
 // Apply updates the index to the next version of the map, whose entries are in table.
 func (x *Index) Apply(d replica.Delta, table *replica.Table, voters []netmap.NodeID) ChangedTopics {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.pendingUpdate = pendingUpdate{table: table, edited: map[*list]uint64{}}
+	x.table = table
 	defer func() { x.pendingUpdate = pendingUpdate{} }()
 	if d.Ranges != nil {
 		x.applyRanges(*d.Ranges)
@@ -154,11 +154,12 @@ func (x *Index) Apply(d replica.Delta, table *replica.Table, voters []netmap.Nod
 	for _, p := range x.stalePools.Items() {
 		x.updatePool(p)
 	}
-	changed := ChangedTopics{}
-	for l, before := range x.edited {
-		if l.digest != before {
-			changed[l.topic] = true
+	changed := make(ChangedTopics, len(x.edited))
+	for _, l := range x.edited {
+		if l.digest != l.digestBefore {
+			changed[l.topic] = l.urgent
 		}
+		l.edited, l.urgent = false, false
 		if l.digest == 0 {
 			delete(x.lists, l.topic)
 		}
@@ -209,36 +210,45 @@ func (x *Index) applyRanges(next netmap.Ranges) {
 }
 
 func (x *Index) applyCommonEntry(key string) {
-	e := x.readEntry(key)
-	x.edit(Topic{kind: everywhere}).digest += e.digest - x.common[key].digest
-	if e.value == nil {
+	e := x.table.Entry(key)
+	x.edit(topicKey{kind: everywhere}).digest += e.Digest() - x.common[key].Digest()
+	if e == nil {
 		delete(x.common, key)
 	} else {
 		x.common[key] = e
 	}
 }
 
-func (x *Index) readEntry(key string) entry {
-	value := x.table.Get(key)
-	if value == nil {
-		return entry{}
-	}
-	return entry{key, value, hash([2]uint64{hash(key), maphash.Bytes(seed, value)})}
-}
-
 var emptyList list
 
 func (x *Index) get(t Topic) *list { return cmp.Or(x.lists[t], &emptyList) }
 
-// edit returns a list that the caller is about to change.
-func (x *Index) edit(t Topic) *list {
+// edit returns a list that the caller is about to change urgently.
+func (x *Index) edit(k topicKey) *list { return x.editList(x.editMembers(k)) }
+
+// editList is like edit for a list that exists.
+func (x *Index) editList(l *list) *list {
+	x.markEdited(l).urgent = true
+	return l
+}
+
+// editMembers returns a list to which the caller is about to add a node, or whose tasks it is about to change. The
+// tasks determine whether that is urgent.
+func (x *Index) editMembers(k topicKey) *list {
+	t := k.topic()
 	l := x.lists[t]
 	if l == nil {
 		l = &list{topic: t}
 		x.lists[t] = l
 	}
-	if _, edited := x.edited[l]; !edited {
-		x.edited[l] = l.digest
+	return x.markEdited(l)
+}
+
+func (x *Index) markEdited(l *list) *list {
+	if !l.edited {
+		l.edited = true
+		l.digestBefore = l.digest
+		x.edited = append(x.edited, l)
 	}
 	return l
 }

@@ -19,7 +19,6 @@ func (s *selector) addRequested(keys []netmap.Key) {
 	}
 	slices.Sort(s.scope.Keys)
 	slices.Sort(s.scope.Domains)
-	s.entries.SetScope(&s.scope)
 }
 
 func (s *selector) addKeys(keys ...netmap.Key) {
@@ -62,7 +61,7 @@ func (s *selector) addKey(k netmap.Key) {
 
 // addDerivedName adds the group, node or instance that has a name.
 func (s *selector) addDerivedName(name string) {
-	if below := s.read(Topic{kind: belowDomain, of: name}).workloads.Items(); len(below) > 0 {
+	if below := s.read(topicKey{kind: belowDomain, of: name}).workloads.Items(); len(below) > 0 {
 		s.addEntry(slices.MinFunc(below, func(a, b *workload) int { return cmp.Compare(a.name, b.name) }).entry)
 	}
 	first, parent, _ := strings.Cut(name, ".")
@@ -70,7 +69,7 @@ func (s *selector) addDerivedName(name string) {
 		s.addHost(first)
 	}
 	if index, err := strconv.Atoi(first); err == nil {
-		for _, t := range s.read(Topic{kind: allTasks, of: parent}).tasks.Items() {
+		for _, t := range s.read(topicKey{kind: allTasks, of: parent}).tasks.Items() {
 			if t.Index != nil && *t.Index == index {
 				s.addTasks(t)
 			}
@@ -102,9 +101,9 @@ func (s *selector) addListeners(address string) {
 		return // nothing has this address
 	}
 	owners := s.read(keyTopic(netmap.Ranges{}.AddressKey(ip))).nodes.Items()
-	for _, n := range slices.Concat(owners, s.read(Topic{kind: byMachine, of: address, site: s.site}).nodes.Items()) {
+	for _, n := range slices.Concat(owners, s.read(topicKey{kind: byMachine, of: address, site: s.site}).nodes.Items()) {
 		s.addNodes(n)
-		for _, t := range s.read(Topic{kind: nodeTasks, of: string(n.id)}).tasks.Items() {
+		for _, t := range s.read(topicKey{kind: nodeTasks, of: string(n.id)}).tasks.Items() {
 			if ip == t.Address || ip == n.Address() || ip == n.Machine {
 				s.addTasks(t)
 			}

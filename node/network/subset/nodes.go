@@ -17,7 +17,7 @@ const maxHostDomains = 64
 type node struct {
 	*netmap.Node
 	id    netmap.NodeID
-	entry entry
+	entry *replica.Entry
 	lists []*list
 }
 
@@ -31,7 +31,7 @@ func (x *Index) applyNodes(changed map[netmap.NodeID]*netmap.Node, voters []netm
 			delete(x.nodes, id)
 		}
 		if n != nil {
-			x.nodes[id] = &node{Node: n, id: id, entry: x.readEntry(replica.NodeKey(id))}
+			x.nodes[id] = &node{Node: n, id: id, entry: x.table.Entry(replica.NodeKey(id))}
 			x.countNode(n, 1)
 		}
 		stale.Add(id)
@@ -53,10 +53,10 @@ func (x *Index) applyNodes(changed map[netmap.NodeID]*netmap.Node, voters []netm
 		}
 		x.staleTasks.AddAll(x.tasksByNode[id])
 	}
-	common := x.edit(Topic{kind: everywhere})
-	common.digest -= x.summary.digest
-	x.summary = x.counts.summarize()
-	common.digest += x.summary.digest
+	if summary := x.counts.summarize(); summary.digest != x.summary.digest {
+		x.edit(topicKey{kind: everywhere}).digest += summary.digest - x.summary.digest
+		x.summary = summary
+	}
 }
 
 // nodeCounts holds the number of nodes with each property.
@@ -120,7 +120,7 @@ func (x *Index) splitSites(stale *sets.Set[netmap.NodeID]) {
 		return
 	}
 	for site := range union(old, x.siteCells) {
-		x.edit(Topic{kind: siteLayout, site: site}).digest = uint64(x.siteCells[site])
+		x.edit(topicKey{kind: siteLayout, site: site}).digest = uint64(x.siteCells[site])
 	}
 	for id, n := range x.nodes {
 		if old[n.Site] != x.siteCells[n.Site] {
@@ -136,29 +136,29 @@ func (x *Index) listNode(n *node) {
 		keys = append(keys, netmap.Ranges{}.AddressKey(block.Addr()))
 	}
 	for _, k := range keys {
-		x.edit(keyTopic(k)).addNode(n)
+		x.editMembers(keyTopic(k)).addNode(n)
 	}
-	x.edit(Topic{kind: byMachine, of: n.Machine.String(), site: n.Site}).addNode(n)
-	x.edit(Topic{kind: siteNodes, site: n.Site, cell: n.id.Cell(x.siteCells[n.Site])}).addNode(n)
+	x.editMembers(topicKey{kind: byMachine, of: n.Machine.String(), site: n.Site}).addNode(n)
+	x.editMembers(topicKey{kind: siteNodes, site: n.Site, cell: n.id.Cell(x.siteCells[n.Site])}).addNode(n)
 	if n.Ingress {
-		x.edit(Topic{kind: ingressNodes}).addNode(n)
+		x.editMembers(topicKey{kind: ingressNodes}).addNode(n)
 	}
 	if slices.Contains(x.voters, n.id) {
-		x.edit(Topic{kind: everywhere}).addNode(n)
+		x.editMembers(topicKey{kind: everywhere}).addNode(n)
 	}
 }
 
 func (l *list) addNode(n *node) {
 	if l.nodes.Add(n) {
-		l.digest += n.entry.digest
+		l.digest += n.entry.Digest()
 		n.lists = append(n.lists, l)
 	}
 }
 
 func (x *Index) unlistNode(n *node) {
 	for _, l := range n.lists {
-		x.edit(l.topic).nodes.Remove(n)
-		l.digest -= n.entry.digest
+		x.editList(l).nodes.Remove(n)
+		l.digest -= n.entry.Digest()
 	}
 	n.lists = nil
 }

@@ -1,6 +1,7 @@
 package subset
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,9 @@ import (
 // maxPortSets limits the sets of virtual ports that get their own pools. There are two during an update that changes a
 // port, but one for each task if the ports are random.
 const maxPortSets = 8
+
+// subcells is the number of parts of each cell of a cluster-wide pool. See addSmallSample.
+const subcells = 8
 
 func (w *workload) hasPoolsByPorts() bool { return w.large && len(w.portSets) <= maxPortSets }
 
@@ -27,7 +31,7 @@ type poolClass struct {
 type pool struct {
 	class    poolClass // not set in a spare pool
 	name     string
-	listedIn Topic
+	listedIn topicKey
 	members  sets.Set[*task]
 	nodes    sets.Counts[netmap.NodeID]
 	cells    uint32 // zero while the pool is not listed
@@ -38,14 +42,23 @@ type pool struct {
 	spares      map[string]*pool    // for each of those sites, the members outside it
 }
 
-func newPool(name string, listedIn Topic) *pool {
+func newPool(name string, listedIn topicKey) *pool {
 	return &pool{
 		name: name, listedIn: listedIn, nodes: sets.Counts[netmap.NodeID]{},
 		onlySites: map[uint32]string{}, siteCounts: sets.Counts[string]{}, spares: map[string]*pool{},
 	}
 }
 
-func (p *pool) cellTopic(cell uint32) Topic { return Topic{kind: poolTasks, of: p.name, cell: cell} }
+func (p *pool) cellTopic(cell uint32) topicKey {
+	return topicKey{kind: poolTasks, of: p.name, cell: cell}
+}
+
+func (p *pool) subcellTopic(subcell uint32) topicKey {
+	return topicKey{kind: subcellTasks, of: p.name, cell: subcell}
+}
+
+// isClusterWide is false for the pool of a site and for a spare pool.
+func (p *pool) isClusterWide() bool { return p.class.service != "" && p.class.site == "" }
 
 func (p *pool) digest() uint64 { return hash(p.cellTopic(p.cells)) }
 
@@ -74,7 +87,7 @@ func (x *Index) joinPool(c poolClass, t *task) {
 	p := x.pools[c]
 	if p == nil {
 		p = newPool(fmt.Sprintf("%q %q %s %x %t", c.service, c.site, c.state, c.ports, c.outside),
-			Topic{kind: servicePools, of: c.service, site: c.site})
+			topicKey{kind: servicePools, of: c.service, site: c.site})
 		p.class, x.pools[c] = c, p
 	}
 	x.addToPool(p, t)
@@ -88,7 +101,7 @@ func (x *Index) addToPool(p *pool, t *task) {
 	}
 	p.nodes.Add(t.Node, 1)
 	if p.cells > 0 {
-		x.editCell(p, t).addTask(t)
+		x.editCells(p, t, (*list).addTask)
 	}
 	for site, spare := range p.spares {
 		if t.host.Site != site {
@@ -103,23 +116,28 @@ func (x *Index) removeFromPool(p *pool, t *task) {
 	}
 	p.nodes.Add(t.Node, -1)
 	if p.cells > 0 {
-		x.editCell(p, t).removeTask(t)
+		x.editCells(p, t, (*list).removeTask)
 	}
 	for _, spare := range p.spares {
 		x.removeFromPool(spare, t)
 	}
 }
 
-func (x *Index) editCell(p *pool, t *task) *list {
-	cell := t.Node.Cell(p.cells)
+// editCells adds a task to its cell and subcell, or removes it.
+func (x *Index) editCells(p *pool, t *task, change func(*list, *task)) {
+	subcell := t.Node.Cell(p.cells * subcells)
+	cell := subcell % p.cells
 	p.editedCells.Add(cell)
-	return x.edit(p.cellTopic(cell))
+	change(x.editMembers(p.cellTopic(cell)), t)
+	if p.isClusterWide() {
+		change(x.editMembers(p.subcellTopic(subcell)), t)
+	}
 }
 
 // updatePool adapts a pool's cells and spare pools to its members.
 func (x *Index) updatePool(p *pool) {
 	x.resizePool(p, len(p.nodes))
-	if p.class.site == "" && !p.class.outside {
+	if p.isClusterWide() && !p.class.outside {
 		x.updateSparePools(p)
 	}
 	if p.cells == 0 {
@@ -138,7 +156,7 @@ func (x *Index) resizePool(p *pool, nodes int) {
 		l.pools.Remove(p)
 		l.digest -= p.digest()
 		for _, t := range p.members.Items() {
-			x.editCell(p, t).removeTask(t)
+			x.editCells(p, t, (*list).removeTask)
 		}
 	}
 	p.cells = cells
@@ -146,7 +164,7 @@ func (x *Index) resizePool(p *pool, nodes int) {
 		l.pools.Add(p)
 		l.digest += p.digest()
 		for _, t := range p.members.Items() {
-			x.editCell(p, t).addTask(t)
+			x.editCells(p, t, (*list).addTask)
 		}
 	}
 }
@@ -158,7 +176,7 @@ func (x *Index) updateSparePools(p *pool) {
 			delete(p.onlySites, cell)
 			p.siteCounts.Add(site, -1)
 		}
-		if site, ok := onlySite(x.get(p.cellTopic(cell)).tasks.Items()); ok {
+		if site, ok := onlySite(x.get(p.cellTopic(cell).topic()).tasks.Items()); ok {
 			p.onlySites[cell] = site
 			p.siteCounts.Add(site, 1)
 		}
@@ -167,7 +185,7 @@ func (x *Index) updateSparePools(p *pool) {
 		if p.spares[site] != nil {
 			continue
 		}
-		p.spares[site] = newPool(p.name+" outside "+site, Topic{kind: sparePools, of: p.name, site: site})
+		p.spares[site] = newPool(p.name+" outside "+site, topicKey{kind: sparePools, of: p.name, site: site})
 		for _, t := range p.members.Items() {
 			if t.host.Site != site {
 				x.addToPool(p.spares[site], t)
@@ -204,17 +222,48 @@ func (t *task) portSet() (digest uint64) {
 // addSample adds the local node's cell of each pool of a large service.
 func (s *selector) addSample(w *workload) {
 	for _, site := range slices.Compact([]string{s.site, ""}) {
-		for _, p := range s.read(Topic{kind: servicePools, of: w.name, site: site}).pools.Items() {
-			tasks := s.localCell(p)
-			s.addTasks(tasks...)
-			if only, ok := onlySite(tasks); ok && site == "" {
-				s.addSpares(w, Topic{kind: sparePools, of: p.name, site: only})
-			}
+		for _, p := range s.read(topicKey{kind: servicePools, of: w.name, site: site}).pools.Items() {
+			s.addCell(w, p)
 		}
 	}
 }
 
-func (s *selector) addSpares(w *workload, listedIn Topic) {
+func (s *selector) addCell(w *workload, p *pool) {
+	tasks := s.localCell(p)
+	s.addTasks(tasks...)
+	if only, ok := onlySite(tasks); ok && p.isClusterWide() {
+		s.addSpares(w, topicKey{kind: sparePools, of: p.name, site: only})
+	}
+}
+
+// addSmallSample adds a part of what addSample would: just enough subcells of each pool to survive the loss of a site.
+// It is for a service that runs at the site, and that no local task has requested.
+func (s *selector) addSmallSample(w *workload) {
+	for _, p := range s.read(topicKey{kind: servicePools, of: w.name}).pools.Items() {
+		if !s.addSubcells(p) {
+			s.addCell(w, p)
+		}
+	}
+}
+
+// addSubcells adds subcells of the local cell until they span two sites. It returns false if the whole cell does not.
+func (s *selector) addSubcells(p *pool) bool {
+	total := p.cells * subcells
+	var first *task
+	for i := range uint32(subcells) {
+		tasks := s.read(p.subcellTopic((s.slot + i*p.cells) % total)).tasks.Items()
+		s.addTasks(tasks...)
+		for _, t := range tasks {
+			first = cmp.Or(first, t)
+			if t.host == nil || t.host.Site != first.host.Site {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *selector) addSpares(w *workload, listedIn topicKey) {
 	for _, p := range s.read(listedIn).pools.Items() {
 		nodes := s.scope.Spares[w.name]
 		for _, t := range s.localCell(p) {
@@ -228,7 +277,7 @@ func (s *selector) addSpares(w *workload, listedIn Topic) {
 
 // localCell returns the local node's cell of a pool, or the next cell that is not empty.
 func (s *selector) localCell(p *pool) (tasks []*task) {
-	for cell := s.self.Cell(p.cells); len(tasks) == 0; cell = (cell + 1) % p.cells {
+	for cell := s.slot % p.cells; len(tasks) == 0; cell = (cell + 1) % p.cells {
 		tasks = s.read(p.cellTopic(cell)).tasks.Items()
 	}
 	return tasks

@@ -14,63 +14,14 @@ const (
 	maxCommonEntries = 512
 )
 
-// Selection is the part of the map that one node holds.
-type Selection struct {
-	Entries replica.Entries
-	Topics  []Topic // the topics on which Entries depends, in a stable order
-	// PreferWhole means that the entries that every node needs are too many to copy for each node of a large cluster.
-	PreferWhole bool
-
-	selector *selector
-}
-
-// takeSelector reuses the memory of a released selection if there is one. A change of one backend causes dozens of
-// selections, each with hundreds of entries, of which the leader keeps only the difference.
-func (x *Index) takeSelector() *selector {
-	select {
-	case s := <-x.idleSelectors:
-		return s
-	default:
-	}
-	return &selector{
-		entries: replica.Entries{}, nodes: map[netmap.NodeID]bool{}, handled: map[netmap.Key]bool{},
-		hosts: map[string]bool{}, largeClients: map[*workload]bool{}, usesHostPorts: map[*workload]bool{},
-		scope: netmap.Scope{
-			Services: map[string]netmap.Coverage{}, Spares: map[string][]netmap.NodeID{}, TLDs: map[string][]string{},
-		},
-	}
-}
-
-// Release lets a later selection reuse the memory of Entries and Topics. Calling it is optional.
-func (sel Selection) Release() {
-	s := sel.selector
-	if s == nil || len(s.entries) > maxEntries {
-		return
-	}
-	clear(s.entries)
-	clear(s.nodes)
-	clear(s.handled)
-	clear(s.hosts)
-	clear(s.largeClients)
-	clear(s.usesHostPorts)
-	clear(s.scope.Services)
-	clear(s.scope.Spares)
-	clear(s.scope.TLDs)
-	s.scope = netmap.Scope{Services: s.scope.Services, Spares: s.scope.Spares, TLDs: s.scope.TLDs}
-	s.site, s.topics = "", s.topics[:0]
-	select {
-	case s.index.idleSelectors <- s:
-	default:
-	}
-}
-
 // Select returns what a node needs for its tasks and its site, and what it has requested with keys. It returns false
 // if the node should get the whole map instead.
 func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	s := x.newSelector(self)
-	if x.get(Topic{kind: siteNodes, site: s.site, cell: self.Cell(x.siteCells[s.site])}).nodes.Len() > maxSiteNodes {
+	cell := topicKey{kind: siteNodes, site: s.site, cell: self.Cell(x.siteCells[s.site])}
+	if x.get(cell.topic()).nodes.Len() > maxSiteNodes {
 		return Selection{}, false
 	}
 	s.addCommon()
@@ -79,8 +30,8 @@ func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) 
 	s.addSite()
 	s.addLocalTasks()
 	s.addRequested(keys)
-	slices.SortFunc(s.topics, compareTopics)
-	return Selection{s.entries, slices.Compact(s.topics), preferWhole, s}, len(s.entries) <= maxEntries
+	slices.Sort(s.topics)
+	return Selection{slices.Compact(s.topics), preferWhole, s}, len(s.entries) < maxEntries
 }
 
 // Lookup returns only the entries for keys. They form a valid map, which the node can merge into its own.
@@ -91,18 +42,21 @@ func (x *Index) Lookup(self netmap.NodeID, keys []netmap.Key) replica.Entries {
 	local.addLocalTasks()
 	s.largeClients = local.largeClients
 	s.addRequested(keys)
-	return s.entries
+	return Selection{selector: s}.Entries()
 }
 
 type selector struct {
 	index *Index
+	table *replica.Table // the version of the map that the index had
 	self  netmap.NodeID
 	site  string
+	slot  uint32 // the local cell of any pool is slot modulo its number of cells, which is a power of two
 
-	entries       replica.Entries
+	entrySet
 	scope         netmap.Scope
 	topics        []Topic
-	nodes         map[netmap.NodeID]bool
+	nodes         []*node
+	services      map[*workload]sampleSize // those of scope.Services
 	handled       map[netmap.Key]bool
 	hosts         map[string]bool
 	largeClients  map[*workload]bool // see addClients
@@ -111,7 +65,8 @@ type selector struct {
 
 func (x *Index) newSelector(self netmap.NodeID) *selector {
 	s := x.takeSelector()
-	s.index, s.self = x, self
+	s.index, s.table = x, x.table
+	s.self, s.slot = self, self.Cell(1<<31)
 	for _, n := range s.read(keyTopic(netmap.NodeKey(self))).nodes.Items() {
 		s.site = n.Site
 	}
@@ -119,22 +74,16 @@ func (x *Index) newSelector(self netmap.NodeID) *selector {
 }
 
 // read returns a topic's content, and records that the selection depends on it.
-func (s *selector) read(t Topic) *list {
+func (s *selector) read(k topicKey) *list {
+	t := k.topic()
 	s.topics = append(s.topics, t)
 	return s.index.get(t)
 }
 
-func (s *selector) addEntry(e entry) {
-	if e.value != nil {
-		s.entries[e.key] = e.value
-	}
-}
-
 func (s *selector) addNodes(nodes ...*node) {
 	for _, n := range nodes {
-		if n != nil && !s.nodes[n.id] {
-			s.nodes[n.id] = true
-			s.addEntry(n.entry)
+		if n != nil && s.addEntry(n.entry) {
+			s.nodes = append(s.nodes, n)
 		}
 	}
 }
@@ -142,22 +91,39 @@ func (s *selector) addNodes(nodes ...*node) {
 // addTasks adds tasks with their nodes, because a backend without a node counts as outside the cluster network.
 func (s *selector) addTasks(tasks ...*task) {
 	for _, t := range tasks {
-		s.addEntry(t.entry)
-		s.addEntry(t.workload.entry)
-		s.addNodes(t.host)
+		if s.addEntry(t.entry) {
+			s.addEntry(t.workload.entry)
+			s.addNodes(t.host)
+		}
 	}
 }
 
+// sampleSize tells how many backends of a large service a selection has.
+type sampleSize uint8
+
+const (
+	smallSample sampleSize = 1 + iota // see addSmallSample
+	fullSample
+)
+
 // addService makes a service's virtual IP usable.
-func (s *selector) addService(w *workload) {
-	if w.isJob || s.scope.Services[w.name] != netmap.NameOnly {
+func (s *selector) addService(w *workload) { s.addBackends(w, fullSample) }
+
+func (s *selector) addBackends(w *workload, size sampleSize) {
+	if w.isJob || s.services[w] >= size {
 		return
 	}
 	s.addEntry(w.entry)
-	if s.scope.Services[w.name] = w.coverage; w.large {
+	s.services[w] = size
+	s.scope.Services[w.name] = w.coverage
+	switch {
+	case !w.large:
+		s.services[w] = fullSample
+		s.addTasks(s.read(topicKey{kind: allTasks, of: w.name}).tasks.Items()...)
+	case size == smallSample:
+		s.addSmallSample(w)
+	default:
 		s.addSample(w)
-	} else {
-		s.addTasks(s.read(Topic{kind: allTasks, of: w.name}).tasks.Items()...)
 	}
 }
 
@@ -166,18 +132,18 @@ func (s *selector) addDomain(domain string) {
 	if !slices.Contains(s.scope.Domains, domain) {
 		s.scope.Domains = append(s.scope.Domains, domain)
 		s.addTLDs(domain)
-		for _, w := range s.read(Topic{kind: inDomain, of: domain}).workloads.Items() {
+		for _, w := range s.read(topicKey{kind: inDomain, of: domain}).workloads.Items() {
 			s.addEntry(w.entry)
 		}
 	}
 }
 
 func (s *selector) addTLDs(domain string) {
-	s.scope.TLDs[domain] = s.read(Topic{kind: usedTLDs, of: domain}).labels
+	s.scope.TLDs[domain] = s.read(topicKey{kind: usedTLDs, of: domain}).labels
 }
 
 func (s *selector) addCommon() {
-	common := s.read(Topic{kind: everywhere})
+	common := s.read(topicKey{kind: everywhere})
 	all := s.index.summary
 	s.scope.HostDomains, s.scope.HostLabels, s.scope.TasksUnknown = all.hostDomains, all.hostLabels, all.tasksUnknown
 	s.addTLDs(netmap.ServiceDomain)
@@ -196,7 +162,7 @@ func (s *selector) addCommon() {
 func (s *selector) addPublished() {
 	for _, n := range s.read(keyTopic(netmap.NodeKey(s.self))).nodes.Items() {
 		for _, key := range n.Selectors {
-			for _, w := range s.read(Topic{kind: bySelector, of: key}).workloads.Items() {
+			for _, w := range s.read(topicKey{kind: bySelector, of: key}).workloads.Items() {
 				s.addService(w)
 			}
 		}
@@ -204,18 +170,18 @@ func (s *selector) addPublished() {
 }
 
 func (s *selector) addSite() {
-	s.read(Topic{kind: siteLayout, site: s.site})
+	s.read(topicKey{kind: siteLayout, site: s.site})
 	s.scope.Cells = s.index.siteCells[s.site]
-	cell := s.read(Topic{kind: siteNodes, site: s.site, cell: s.self.Cell(s.scope.Cells)})
+	cell := s.read(topicKey{kind: siteNodes, site: s.site, cell: s.self.Cell(s.scope.Cells)})
 	s.addNodes(cell.nodes.Items()...)
 	s.addTasks(cell.tasks.Items()...)
 	for _, t := range cell.tasks.Items() {
-		s.addService(t.workload)
+		s.addBackends(t.workload, smallSample)
 	}
 }
 
 func (s *selector) addLocalTasks() {
-	for _, t := range s.read(Topic{kind: nodeTasks, of: string(s.self)}).tasks.Items() {
+	for _, t := range s.read(topicKey{kind: nodeTasks, of: string(s.self)}).tasks.Items() {
 		w := t.workload
 		s.usesHostPorts[w] = s.usesHostPorts[w] || t.usesHostPorts()
 		s.addTasks(t)
@@ -242,7 +208,7 @@ func (s *selector) addIngress(server *workload) {
 	if len(server.Routes) == 0 {
 		return
 	}
-	if nodes := s.read(Topic{kind: ingressNodes}).nodes.Items(); len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
+	if nodes := s.read(topicKey{kind: ingressNodes}).nodes.Items(); len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
 		s.addNodes(nodes...)
 	}
 }
@@ -251,15 +217,15 @@ func (s *selector) addIngress(server *workload) {
 // nodes that are in the selection, because the tunnel accepts no packets from any other.
 func (s *selector) addClients(server *workload, hostPorts bool) {
 	for _, path := range server.clientPaths() {
-		for _, w := range s.read(Topic{kind: belowPath, of: path}).workloads.Items() {
+		for _, w := range s.read(topicKey{kind: belowPath, of: path}).workloads.Items() {
 			if !w.large {
-				s.addTasks(s.read(Topic{kind: allTasks, of: w.name}).tasks.Items()...)
+				s.addTasks(s.read(topicKey{kind: allTasks, of: w.name}).tasks.Items()...)
 				continue
 			}
 			s.largeClients[w] = true
-			s.addTasks(s.read(Topic{kind: outsideTasks, of: w.name}).tasks.Items()...)
+			s.addTasks(s.read(topicKey{kind: outsideTasks, of: w.name}).tasks.Items()...)
 			if hostPorts { // connections to the machine's address bypass the tunnel
-				s.addTasks(s.read(Topic{kind: siteTasks, of: w.name, site: s.site}).tasks.Items()...)
+				s.addTasks(s.read(topicKey{kind: siteTasks, of: w.name, site: s.site}).tasks.Items()...)
 			}
 		}
 	}
@@ -269,8 +235,8 @@ func (s *selector) addLargeClients() {
 	if len(s.largeClients) == 0 {
 		return
 	}
-	for id := range s.nodes {
-		for _, t := range s.read(Topic{kind: nodeTasks, of: string(id)}).tasks.Items() {
+	for _, n := range s.nodes {
+		for _, t := range s.read(topicKey{kind: nodeTasks, of: string(n.id)}).tasks.Items() {
 			if s.largeClients[t.workload] {
 				s.addTasks(t)
 			}
@@ -282,8 +248,8 @@ func (s *selector) addLargeClients() {
 // its other tasks from connecting to them.
 func (s *selector) addServers(client *workload) {
 	for _, path := range client.paths {
-		for _, w := range s.read(Topic{kind: admitting, of: path}).workloads.Items() {
-			s.addTasks(s.read(Topic{kind: hostPortTasks, of: w.name, site: s.site}).tasks.Items()...)
+		for _, w := range s.read(topicKey{kind: admitting, of: path}).workloads.Items() {
+			s.addTasks(s.read(topicKey{kind: hostPortTasks, of: w.name, site: s.site}).tasks.Items()...)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package subset
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -29,7 +30,7 @@ func (w *worker) fetch(keys ...netmap.Key) {
 	if self := w.whole.Self; w.random.IntN(2) == 0 {
 		w.part = Merge(w.part, decode(w.T, self, w.index.Lookup(self, keys)))
 	} else {
-		w.part = decode(w.T, self, mustSelect(w.T, w.index, self, append(keys, w.part.Scope.Keys...)...).Entries)
+		w.part = decode(w.T, self, mustSelect(w.T, w.index, self, append(keys, w.part.Scope.Keys...)...).Entries())
 	}
 }
 
@@ -40,7 +41,7 @@ func TestPartialMapDecidesAsTheWholeMap(t *testing.T) {
 			x := indexOf(t, m)
 			for range 3 {
 				m.Self = nodeID(r.IntN(randomNodes - 1))
-				w := &worker{t, r, x, m, decode(t, m.Self, mustSelect(t, x, m.Self).Entries)}
+				w := &worker{t, r, x, m, decode(t, m.Self, mustSelect(t, x, m.Self).Entries())}
 				w.checkHeldServices()
 				w.checkRules()
 				s, sender := m.Workloads()[r.IntN(len(m.Services))], nodeID(r.IntN(randomNodes-1))
@@ -167,7 +168,9 @@ func TestSelectionChangesOnlyWithItsTopics(t *testing.T) {
 			if slices.ContainsFunc(before.Topics, func(t Topic) bool { return next.differs(old, t) }) {
 				continue
 			}
-			if u := mustSelect(t, next, nodeID(i), key).Entries.UpdateSince(before.Entries); !u.Empty() {
+			var held Held
+			before.CopyTo(&held)
+			if u, _ := mustSelect(t, next, nodeID(i), key).UpdateSince(&held); !u.Empty() {
 				t.Errorf("seed %d: node %d would miss %v", seed, i, slices.Collect(maps.Keys(u.Entries)))
 			}
 		}
@@ -191,7 +194,7 @@ func TestSelectionDoesNotGrowWithTheCluster(t *testing.T) {
 		for i, nodes := range []int{250, 5000} {
 			x := indexOf(t, fleet(nodes, nodes*centralPercent/100))
 			for n := range 100 {
-				for key, value := range mustSelect(t, x, nodeID(100+n), netmap.NameKey("logs.muster")).Entries {
+				for key, value := range mustSelect(t, x, nodeID(100+n), netmap.NameKey("logs.muster")).Entries() {
 					bytes[i] += len(key) + len(value)
 				}
 			}
@@ -208,8 +211,8 @@ func TestLargeSiteWithoutAVoterIsNotSplit(t *testing.T) {
 		m := newMap(nodes, nodes)
 		m.Nodes[voters[0]].Site = "cloud"
 		s, isPart := indexOf(t, m).Select(nodeID(1), nil)
-		if isPart != wantPart || isPart && len(decode(t, "", s.Entries).Nodes) != nodes {
-			t.Errorf("%d nodes: partial = %v with %d entries", nodes, isPart, len(s.Entries))
+		if isPart != wantPart || isPart && len(decode(t, "", s.Entries()).Nodes) != nodes {
+			t.Errorf("%d nodes: partial = %v with %d entries", nodes, isPart, len(s.Entries()))
 		}
 	}
 }
@@ -221,7 +224,7 @@ func TestExposedTaskAcceptsAFewIngressNodesWithoutAFetch(t *testing.T) {
 		for i := range proxies {
 			m.Nodes[nodeID(i)].Ingress = true
 		}
-		if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Nodes[nodeID(1)] != nil; got != want {
+		if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries()).Nodes[nodeID(1)] != nil; got != want {
 			t.Errorf("%d ingress nodes: in the map = %v, want %v", proxies, got, want)
 		}
 	}
@@ -234,7 +237,7 @@ func TestExposedTaskWithAllowFromGetsAllIngressNodes(t *testing.T) {
 	for _, n := range m.Nodes {
 		n.Ingress = true
 	}
-	if got := len(decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Nodes); got != len(m.Nodes) {
+	if got := len(decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries()).Nodes); got != len(m.Nodes) {
 		t.Errorf("the map has %d of %d ingress nodes", got, len(m.Nodes))
 	}
 }
@@ -243,7 +246,7 @@ func TestPublishedPortOfALargeLocalServiceNeedsNoFetch(t *testing.T) {
 	m := newMap(100, 100)
 	s := addService(m, "/web", rand.Perm(100)...)
 	s.Published = []route.Published{{Port: 80, Target: 80}}
-	if decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Coverage(s.Name) == netmap.NameOnly {
+	if decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries()).Coverage(s.Name) == netmap.NameOnly {
 		t.Error("the service's virtual IP is not usable")
 	}
 }
@@ -275,7 +278,7 @@ func BenchmarkIndex5000Nodes(b *testing.B) {
 func TestEveryNodeHasTheSettingsOfGroups(t *testing.T) {
 	m := newMap(100, 1)
 	m.Groups = map[string]*netmap.Group{"/a": {Isolated: true}}
-	if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Groups; !reflect.DeepEqual(got, m.Groups) {
+	if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries()).Groups; !reflect.DeepEqual(got, m.Groups) {
 		t.Errorf("got the groups %v, want /a", got)
 	}
 }
@@ -289,5 +292,39 @@ func TestManyPublishedServicesPreferTheWholeMap(t *testing.T) {
 		if got := mustSelect(t, indexOf(t, m), nodeID(99)).PreferWhole; got != want {
 			t.Errorf("with %d services, PreferWhole is %t", services, got)
 		}
+	}
+}
+
+func TestUnchangedSelectionAllocatesNothingPerEntry(t *testing.T) {
+	m := newMap(200, 1)
+	for i := range 20 {
+		addService(m, fmt.Sprint("/s", i), rand.Perm(200)...)
+	}
+	x, held := indexOf(t, m), &Held{}
+	mustSelect(t, x, nodeID(100)).CopyTo(held)
+	allocations := testing.AllocsPerRun(10, func() {
+		s := mustSelect(t, x, nodeID(100))
+		defer s.Release()
+		if u, _ := s.UpdateSince(held); !u.Empty() {
+			t.Errorf("got the update %v", u)
+		}
+	})
+	if allocations > 10 {
+		t.Errorf("got %v allocations for %d entries, want at most 10", allocations, len(held.Part()))
+	}
+}
+
+func TestDigestCoversEveryFieldOfAScope(t *testing.T) {
+	for _, field := range []string{
+		`"keys":["a"]`, `"services":{"a":"all"}`, `"spares":{"a":["b"]}`, `"domains":["a"]`, `"tlds":{"a":null}`,
+		`"host_labels":1`, `"host_domains":["a"]`, `"cells":2`, `"tasks_unknown":true`,
+	} {
+		var s netmap.Scope
+		if err := json.Unmarshal([]byte("{"+field+"}"), &s); err != nil || digestOfScope(&s) == digestOfScope(&netmap.Scope{}) {
+			t.Errorf("%s does not change the digest (error: %v)", field, err)
+		}
+	}
+	if n := reflect.TypeFor[netmap.Scope]().NumField(); n != 9 {
+		t.Errorf("a scope has %d fields; add the new ones to digestOfScope and to this test", n)
 	}
 }

@@ -11,7 +11,7 @@ type task struct {
 	*netmap.Backend
 	workload *workload
 	job      *netmap.JobTask // nil for a service's task
-	entry    entry
+	entry    *replica.Entry
 
 	// Set by listTask.
 	host   *node // nil outside the cluster network
@@ -37,7 +37,7 @@ func (x *Index) applyTasks(d replica.Delta) {
 		key := replica.BackendKey(id.Service, id.Task)
 		x.deleteTask(key)
 		if b != nil {
-			x.putTask(&task{Backend: b, workload: x.editWorkload(workloadID{name: id.Service}), entry: x.readEntry(key)})
+			x.putTask(&task{Backend: b, workload: x.editWorkload(workloadID{name: id.Service}), entry: x.table.Entry(key)})
 		}
 	}
 	for id, t := range d.JobTasks {
@@ -45,13 +45,13 @@ func (x *Index) applyTasks(d replica.Delta) {
 		x.deleteTask(key)
 		if t != nil {
 			w := x.editWorkload(workloadID{name: t.Path, group: t.Group, isJob: true})
-			x.putTask(&task{Backend: &t.Backend, workload: w, job: t, entry: x.readEntry(key)})
+			x.putTask(&task{Backend: &t.Backend, workload: w, job: t, entry: x.table.Entry(key)})
 		}
 	}
 }
 
 func (x *Index) putTask(t *task) {
-	x.tasks[t.entry.key] = t
+	x.tasks[t.entry.Key] = t
 	x.tasksByNode.Add(t.Node, t)
 	x.staleTasks.Add(t)
 	t.workload.countTask(t, 1)
@@ -70,22 +70,23 @@ func (x *Index) deleteTask(key string) {
 func (x *Index) listTask(t *task) {
 	w := t.workload
 	t.host = x.nodes[t.Node]
-	parts := [3]uint64{t.entry.digest, w.digest}
+	parts := [3]uint64{t.entry.Digest(), w.digest}
 	if t.host != nil {
-		parts[2] = t.host.entry.digest
+		parts[2] = t.host.entry.Digest()
 	}
 	t.digest = hash(parts)
-	listIn := func(topic Topic) {
-		l := x.edit(topic)
+	t.lists = make([]*list, 0, 3) // enough for most tasks
+	listIn := func(k topicKey) {
+		l := x.editMembers(k)
 		l.addTask(t)
 		t.lists = append(t.lists, l)
 	}
-	listIn(Topic{kind: allTasks, of: w.name})
+	listIn(topicKey{kind: allTasks, of: w.name})
 	if t.Own && t.compose().HasNetworks() {
 		listIn(keyTopic(t.compose().ProjectKey()))
 	}
 	if w.large && (t.host == nil || !x.ranges.Contains(t.Address)) {
-		listIn(Topic{kind: outsideTasks, of: w.name})
+		listIn(topicKey{kind: outsideTasks, of: w.name})
 	}
 	if w.large && !w.isJob {
 		x.joinPools(t)
@@ -93,23 +94,23 @@ func (x *Index) listTask(t *task) {
 	if t.host == nil {
 		return
 	}
-	listIn(Topic{kind: nodeTasks, of: string(t.Node)})
+	listIn(topicKey{kind: nodeTasks, of: string(t.Node)})
 	site := t.host.Site
 	if x.siteCells[site] == 0 {
-		listIn(Topic{kind: siteNodes, site: site})
+		listIn(topicKey{kind: siteNodes, site: site})
 		return
 	}
 	if w.large {
-		listIn(Topic{kind: siteTasks, of: w.name, site: site})
+		listIn(topicKey{kind: siteTasks, of: w.name, site: site})
 	}
 	if len(w.AllowFrom) > 0 && t.usesHostPorts() {
-		listIn(Topic{kind: hostPortTasks, of: w.name, site: site})
+		listIn(topicKey{kind: hostPortTasks, of: w.name, site: site})
 	}
 }
 
 func (x *Index) unlistTask(t *task) {
 	for _, l := range t.lists {
-		x.edit(l.topic).removeTask(t)
+		x.markEdited(l).removeTask(t)
 	}
 	for _, p := range t.pools {
 		x.removeFromPool(p, t)
@@ -121,9 +122,11 @@ func (x *Index) unlistTask(t *task) {
 func (l *list) addTask(t *task) {
 	l.tasks.Add(t)
 	l.digest += t.digest
+	l.urgent = l.urgent || t.workload.isUrgent()
 }
 
 func (l *list) removeTask(t *task) {
 	l.tasks.Remove(t)
 	l.digest -= t.digest
+	l.urgent = l.urgent || t.entry.Urgent() || t.workload.isUrgent()
 }

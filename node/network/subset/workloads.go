@@ -18,8 +18,8 @@ type workloadID struct {
 // workload is a service or a job.
 type workload struct {
 	workloadID
-	*netmap.Service       // without backends; nil once the service is deleted
-	entry           entry // none for a job
+	*netmap.Service                // without backends; nil once the service is deleted
+	entry           *replica.Entry // none for a job
 
 	// The number of its tasks with each property.
 	nodes        sets.Counts[netmap.NodeID]
@@ -56,7 +56,7 @@ func (x *Index) applyServices(changed map[string]*netmap.Service) {
 	for name, s := range changed {
 		w := x.editWorkload(workloadID{name: name})
 		x.countTLDs(w, -1)
-		w.Service, w.entry = s, x.readEntry(replica.ServiceKey(name))
+		w.Service, w.entry = s, x.table.Entry(replica.ServiceKey(name))
 		x.countTLDs(w, 1)
 	}
 }
@@ -85,25 +85,25 @@ func (x *Index) updateWorkload(w *workload) {
 	default:
 		w.coverage = netmap.SampleBackends
 	}
-	digest := hash([4]uint64{hash(w.workloadID), w.entry.digest, hash(w.coverage), hash(w.hasPoolsByPorts())})
+	digest := hash([4]uint64{hash(w.workloadID), w.entry.Digest(), hash(w.coverage), hash(w.hasPoolsByPorts())})
 	if digest != w.digest {
 		x.unlistWorkload(w)
 		w.digest = digest
 		x.listWorkload(w)
-		x.staleTasks.AddAll(x.get(Topic{kind: allTasks, of: w.name}).tasks)
+		x.staleTasks.AddAll(x.get(topicKey{kind: allTasks, of: w.name}.topic()).tasks)
 	}
 }
 
 func (x *Index) listWorkload(w *workload) {
 	w.paths, w.domains = pathPrefixes(w.ID), nil
 	for _, path := range w.paths {
-		x.edit(Topic{kind: belowPath, of: path}).addWorkload(w)
+		x.edit(topicKey{kind: belowPath, of: path}).addWorkload(w)
 		if path != "" && path != w.ID {
 			w.domains = append(w.domains, netmap.ServiceName(path))
 		}
 	}
 	for _, path := range w.clientPaths() {
-		x.edit(Topic{kind: admitting, of: path}).addWorkload(w)
+		x.edit(topicKey{kind: admitting, of: path}).addWorkload(w)
 	}
 	if !w.isJob {
 		x.listNames(w)
@@ -119,7 +119,7 @@ func (l *list) addWorkload(w *workload) {
 
 func (x *Index) unlistWorkload(w *workload) {
 	for _, l := range w.lists {
-		x.edit(l.topic).workloads.Remove(w)
+		x.editList(l).workloads.Remove(w)
 		l.digest -= w.digest
 	}
 	w.lists, w.digest = nil, 0
@@ -142,22 +142,22 @@ func (x *Index) listNames(w *workload) {
 		x.edit(keyTopic(k)).addWorkload(w)
 	}
 	if w.isLiteral() {
-		x.edit(Topic{kind: everywhere}).addWorkload(w)
+		x.edit(topicKey{kind: everywhere}).addWorkload(w)
 	}
 	for _, p := range w.Published {
 		switch {
 		case p.Local: // see addLocalTasks
 		case p.Selector != "":
-			x.edit(Topic{kind: bySelector, of: p.Selector}).addWorkload(w)
+			x.edit(topicKey{kind: bySelector, of: p.Selector}).addWorkload(w)
 		default:
-			x.edit(Topic{kind: everywhere}).addWorkload(w)
+			x.edit(topicKey{kind: everywhere}).addWorkload(w)
 		}
 	}
 	for _, name := range append(w.AliasNames(), w.name) {
-		x.edit(Topic{kind: inDomain, of: parentDomain(name)}).addWorkload(w)
+		x.edit(topicKey{kind: inDomain, of: parentDomain(name)}).addWorkload(w)
 	}
 	for domain := parentDomain(w.name); domain != ""; domain = parentDomain(domain) {
-		x.edit(Topic{kind: belowDomain, of: domain}).addWorkload(w)
+		x.edit(topicKey{kind: belowDomain, of: domain}).addWorkload(w)
 	}
 }
 
@@ -172,7 +172,7 @@ func (x *Index) countTLDs(w *workload, change int) {
 			if !netmap.IsCommonTLD(label) || !x.tlds.Add(domain, change) {
 				continue
 			}
-			l := x.edit(Topic{kind: usedTLDs, of: parent})
+			l := x.edit(topicKey{kind: usedTLDs, of: parent})
 			if i, found := slices.BinarySearch(l.labels, label); found {
 				l.labels, l.digest = slices.Delete(l.labels, i, i+1), l.digest-hash(label)
 			} else {
@@ -181,6 +181,9 @@ func (x *Index) countTLDs(w *workload, change int) {
 		}
 	}
 }
+
+// isUrgent reports whether the workload's tasks matter to other nodes even if they are not ready.
+func (w *workload) isUrgent() bool { return w.isJob || w.entry.Urgent() }
 
 func (w *workload) isLiteral() bool { return w.name == w.VIP.String() }
 

@@ -23,7 +23,7 @@ func partialHandler(t *testing.T, whole *netmap.Map) *handler {
 	h.sources.currentMap = func() *netmap.Map { return part }
 	h.sources.fetch = func(_ context.Context, keys ...netmap.Key) (err error) {
 		s, _ := x.Select(whole.Self, append(keys, part.Scope.Keys...))
-		part, err = replica.Apply(&netmap.Map{Self: whole.Self}, s.Entries)
+		part, err = replica.Apply(&netmap.Map{Self: whole.Self}, s.Entries())
 		return err
 	}
 	if err := errors.Join(err, h.sources.fetch(t.Context())); err != nil {
