@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/isolate/secret"
 	"muster/node/master/agentguard"
 	"muster/node/secrets/catalog"
@@ -62,9 +60,14 @@ func (s *Store) Grant(l Launch, run *protocol.RunTask) *protocol.RunTask {
 	if len(byTask) == 0 && forExecutor == nil {
 		return run
 	}
-	run = proto.CloneOf(run)
-	run.SecretGrants, run.ExecutorSecretGrants = byTask, forExecutor
-	return run
+
+	// Share the tasks and the framework, which are most of the message.
+	granted := &protocol.RunTask{}
+	for field, value := range run.ProtoReflect().Range {
+		granted.ProtoReflect().Set(field, value)
+	}
+	granted.SecretGrants, granted.ExecutorSecretGrants = byTask, forExecutor
+	return granted
 }
 
 // roleOf returns a task's role. The master ensures that all of a task's resources are allocated to the same role.
