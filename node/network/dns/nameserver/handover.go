@@ -21,6 +21,9 @@ const (
 	maxRetry = time.Second
 
 	primeInterval = time.Minute // minimum time between the lookups that primeRecords makes
+	// The interval grows with the delay, and thus with the cluster. The lookups of thousands of workers would otherwise
+	// make the voters index all tasks every second of a rollout.
+	primeIntervalPerDelay = 60
 )
 
 // connect connects to muster-net and returns the DNS sockets that muster-net is serving. The caller must close the
@@ -223,14 +226,20 @@ func (s *Server) primeRecords(ctx context.Context, zone *mesosZone) {
 			return
 		case <-s.launched:
 		}
-		if s.primeDelay != nil && !backoff.Sleep(ctx, s.primeDelay()) {
+		var delay time.Duration
+		if s.primeDelay != nil {
+			delay = s.primeDelay()
+		}
+		if !backoff.Sleep(ctx, delay) {
 			return
 		}
+		pause := primeInterval + primeIntervalPerDelay*delay
 		for _, name := range []string{"leader." + record.Zone, "master." + record.Zone} {
 			if _, err := zone.lookup(ctx, name, nil); err != nil {
 				s.log.Debug("failed to look up a name in advance", "name", name, "err", err)
+				pause = primeInterval
 			}
 		}
-		backoff.Sleep(ctx, primeInterval)
+		backoff.Sleep(ctx, pause)
 	}
 }
