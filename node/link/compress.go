@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/klauspost/compress/flate"
 	"google.golang.org/protobuf/proto"
@@ -44,9 +45,17 @@ func deflate(burst []byte) []byte {
 	return append(binary.AppendUvarint(nil, uint64(body.Len())), body.Bytes()...)
 }
 
+// idleInflaters holds the results of flate.NewReader, each of which is larger than most bursts.
+var idleInflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
+
 // inflate returns the frames contained in the body of a compressed frame.
 func inflate(body []byte) ([]byte, error) {
-	burst, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body[1:])), maxDeflateSize+1))
+	r := idleInflaters.Get().(io.Reader)
+	defer idleInflaters.Put(r)
+	if err := r.(flate.Resetter).Reset(bytes.NewReader(body[1:]), nil); err != nil {
+		return nil, fmt.Errorf("inflate: %w", err)
+	}
+	burst, err := io.ReadAll(io.LimitReader(r, maxDeflateSize+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("inflate: %w", err)

@@ -32,8 +32,8 @@ func written(t *testing.T, burst []proto.Message) []byte {
 			t.Fatal(err)
 		}
 	}
-	if cap(f.out) > keptSize {
-		t.Errorf("the write buffer has a capacity of %d bytes after the burst, want at most %d", cap(f.out), keptSize)
+	if f.out != nil {
+		t.Errorf("the link keeps a write buffer of %d bytes after the burst, want none", f.out.Cap())
 	}
 	return s.written.Bytes()
 }

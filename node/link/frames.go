@@ -9,10 +9,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/lib/elements"
 	"muster/offers/protocol"
 )
@@ -25,7 +28,7 @@ const (
 
 	chunkSize = 16 << 10 // size of a chunk in bytes
 	burstSize = 64 << 10 // frames are batched up to this many bytes
-	keptSize  = 4 << 10  // buffer size of an idle link in bytes, per direction
+	keptSize  = 4 << 10  // size of the read buffer in bytes
 	queueSize = 16384    // maximum number of queued messages per link
 	maxFrame  = 64 << 20 // maximum size of a frame in bytes
 )
@@ -37,15 +40,17 @@ var errLarge = errors.New("frame is too large")
 type frames struct {
 	s   Stream
 	r   *bufio.Reader
-	buf []byte // body of the most recently read frame
-	out []byte // frames that are batched for the next write
+	buf []byte        // body of the most recently read frame
+	out *bytes.Buffer // frames that are batched for the next write; nil if there are none
+
+	deflateFrom int // smaller batches are not compressed
 
 	limited  bool         // incoming messages must be within elements.Link; set on the leader
 	inflated bytes.Reader // decompressed frames, which are read before the stream
 }
 
 func newFrames(s Stream) *frames {
-	return &frames{s: s, r: bufio.NewReaderSize(s, keptSize)}
+	return &frames{s: s, r: bufio.NewReaderSize(s, keptSize), deflateFrom: minDeflateSize}
 }
 
 // writeChunks renews the stream's deadline for each chunk of b. A deadline per frame would not work, because on a slow
@@ -124,27 +129,40 @@ func (f *frames) body(from source) error {
 	return nil
 }
 
+// idleBatches holds *bytes.Buffer values. A link has one only while it writes, because the leader has thousands of links.
+var idleBatches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // write appends m to the current batch, and writes the batch if flush is set or it has reached burstSize.
 func (f *frames) write(m proto.Message, flush bool) error {
-	size, out := proto.Size(m), f.out
-	if needed := binary.MaxVarintLen32 + size; cap(out)-len(out) < needed {
-		out = slices.Grow(out, max(needed, 2*len(out))) // append would grow a large batch by only a quarter
+	if f.out == nil {
+		f.out = idleBatches.Get().(*bytes.Buffer)
 	}
-	out = binary.AppendUvarint(out, uint64(size))
-	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(out, m)
+	size := proto.Size(m)
+	f.out.Grow(binary.MaxVarintLen32 + size)
+	frame := binary.AppendUvarint(f.out.AvailableBuffer(), uint64(size))
+	frame, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(frame, m)
 	if err != nil {
 		return err
 	}
-	if f.out = out; !flush && len(out) < burstSize {
+	f.out.Write(frame)
+	if !flush && f.out.Len() < burstSize {
 		return nil
 	}
-	if f.out = out[:0]; flush && cap(out) > keptSize {
-		f.out = nil
+
+	defer f.releaseBatch()
+	batch := f.out.Bytes()
+	if compressible(m) && len(batch) >= f.deflateFrom {
+		batch = deflate(batch)
 	}
-	if compressible(m) {
-		out = deflate(out)
+	return f.writeChunks(batch)
+}
+
+func (f *frames) releaseBatch() {
+	if f.out.Cap() <= 4*burstSize {
+		f.out.Reset()
+		idleBatches.Put(f.out)
 	}
-	return f.writeChunks(out)
+	f.out = nil
 }
 
 // writeHello sends the handshake message to the peer.
@@ -175,8 +193,9 @@ func (f *frames) handshake(exchange func() error) error {
 	return f.s.SetDeadline(time.Time{})
 }
 
-// pump writes the messages from q to the stream until q is closed and empty.
-func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], filter func(M) M) error {
+// pump writes the messages from q to the stream until q is closed and empty. If pace is not nil, it limits the rate of
+// writes, and further messages join the next write.
+func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], filter func(M) M, pace *rate.Limiter) error {
 	for {
 		m, ok, more, err := q.tryPop()
 		if err != nil {
@@ -187,8 +206,11 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], filter f
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-q.wake:
-				continue
 			}
+			if pace != nil {
+				backoff.Sleep(ctx, pace.Reserve().Delay())
+			}
+			continue
 		}
 		if err := f.write(filter(m), !more); err != nil {
 			return fmt.Errorf("write: %w", err)
@@ -221,7 +243,7 @@ func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Ou
 	pumped := make(chan struct{})
 	go func() {
 		defer close(pumped)
-		out.abort(pump(ctx, f, out.q, func(m Out) Out { return m }))
+		out.abort(pump(ctx, f, out.q, func(m Out) Out { return m }, nil))
 	}()
 	out.abort(drain(f, fresh[In](), receive))
 	<-pumped

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/offers/protocol"
 )
 
@@ -16,6 +18,13 @@ const ViewProtocol = "view/1"
 // maxTransferTurn is the longest time that a snapshot transfer can make the next transfer wait. It keeps one slow
 // follower from blocking the others.
 const maxTransferTurn = 2 * time.Second
+
+// During a sustained series of events, a follower gets one write per viewWriteInterval. Each event would otherwise cost
+// the leader a system call per follower. The burst covers the events of an ordinary request.
+const (
+	viewWriteInterval = 20 * time.Millisecond
+	viewWriteBurst    = 200
+)
 
 // ServeView streams the leader's view to s: first a snapshot or the events that the follower has missed, then each
 // change.
@@ -93,7 +102,10 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 		return err
 	}
 	endTurn()
-	return pump(ctx, f, w.q, filter)
+
+	// Compressing costs the leader more than sending does, so from now on only a backlog is compressed.
+	f.deflateFrom = burstSize
+	return pump(ctx, f, w.q, filter, rate.NewLimiter(rate.Every(viewWriteInterval), viewWriteBurst))
 }
 
 // awaitTransferTurn waits until no other snapshot is being sent. Sending snapshots to many nodes concurrently would use
