@@ -144,8 +144,12 @@ type matcher struct {
 // must end between minEnd and maxEnd. All threads of the automaton advance together, one position at a time.
 func (m *matcher) run(prog *syntax.Prog, minStart, maxStart, minEnd, maxEnd int) bool {
 	m.steps += len(prog.Inst) / 8
-	visited := make([]int, len(prog.Inst)) // the last position at which each instruction ran, plus 1
-	var threads, next []uint32
+	const small = 64              // up to this many instructions need no allocation
+	visited := make([]int, small) // the last position at which each instruction ran, plus 1
+	if len(prog.Inst) > small {
+		visited = make([]int, len(prog.Inst))
+	}
+	threads, next := make([]uint32, 0, small), make([]uint32, 0, small)
 	for pos := minStart; pos <= maxEnd && (pos <= maxStart || len(threads) > 0); pos++ {
 		if pos <= maxStart {
 			threads = append(threads, uint32(prog.Start))

@@ -183,18 +183,18 @@ func (r *Request) violation(c definition.Constraint, value string) string {
 			return "it is not " + want
 		}
 	case "LIKE", "UNLIKE":
-		return r.patterns.mismatch(c, value)
+		return r.Patterns.mismatch(c, value)
 	}
 	return ""
 }
 
-// patterns caches compiled regular expressions. The zero value is ready to use.
-type patterns map[string]*definition.Pattern
+// Patterns caches compiled regular expressions. The zero value is ready to use.
+type Patterns map[string]*definition.Pattern
 
 // mismatch describes how a value violates a LIKE or UNLIKE constraint, or returns "" if it does not.
-func (p *patterns) mismatch(c definition.Constraint, value string) string {
+func (p *Patterns) mismatch(c definition.Constraint, value string) string {
 	if *p == nil {
-		*p = patterns{}
+		*p = Patterns{}
 	}
 	pattern := (*p)[c.Value()]
 	if pattern == nil {

@@ -74,7 +74,7 @@ func disks(free resource.Set, a *definition.App) (chosen []*mesos.Resource, used
 
 // disk chooses one of the agent's additional disks: a whole MOUNT disk, or the required part of a PATH disk.
 func (v volume) disk(free resource.Set, a *definition.App) *mesos.Resource {
-	var compiled patterns
+	var compiled Patterns
 	for _, part := range usable(free, a) {
 		for _, r := range part.Named("disk").Proto() {
 			source, size := r.GetDisk().GetSource(), r.GetScalar().GetValue()
@@ -94,7 +94,7 @@ func (v volume) disk(free resource.Set, a *definition.App) *mesos.Resource {
 }
 
 // allows reports whether the disk's path satisfies the volume's constraints.
-func (v volume) allows(source *mesos.Resource_DiskInfo_Source, compiled *patterns) bool {
+func (v volume) allows(source *mesos.Resource_DiskInfo_Source, compiled *Patterns) bool {
 	root := cmp.Or(source.GetMount().GetRoot(), source.GetPath().GetRoot())
 	return !slices.ContainsFunc(v.Constraints, func(c definition.Constraint) bool { return compiled.mismatch(c, root) != "" })
 }

@@ -3,13 +3,9 @@ package placement
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/definition"
 	"muster/offers/mesos"
@@ -19,39 +15,60 @@ import (
 // value has this length or more.
 const maxLabelVariable = 512
 
-var notInVariableName = regexp.MustCompile(`[^A-Z0-9_]`)
-
 func variableName(s string) string {
-	return notInVariableName.ReplaceAllString(strings.ToUpper(s), "_")
+	return strings.Map(func(r rune) rune {
+		if ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') {
+			return r
+		}
+		return '_'
+	}, strings.ToUpper(s))
+}
+
+// variables lists the variables of a task. A later one overrides an earlier one with the same name.
+type variables []variable
+
+type variable struct {
+	name string
+	definition.Variable
+}
+
+// usualVariables is the number of variables that are collected without an allocation.
+const usualVariables = 48
+
+func (env variables) with(name, value string) variables {
+	return append(env, variable{name, definition.Variable{Value: value}})
 }
 
 // environment returns the variables of an app's task.
 func environment(a *definition.App, i *Instance, ports []taskPort) *mesos.Environment {
-	env := commonVariables(a, i, i.Task)
-	addResourceVariables(env, "MARATHON_APP_RESOURCE_", definition.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs})
+	env := make(variables, 0, usualVariables).withCommon(a, i.Task)
+	env = env.withResources("MARATHON_APP_RESOURCE_", definition.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs})
 	if a.Container != nil && a.Container.Type == definition.DockerContainer {
-		env["MARATHON_APP_DOCKER_IMAGE"] = a.Image()
+		env = env.with("MARATHON_APP_DOCKER_IMAGE", a.Image())
 	}
 	if a.OmitHostVariables {
-		delete(env, "HOST")
 		ports = nil
+	} else {
+		env = env.with("HOST", i.Host)
 	}
+
 	var all []string
 	for n, p := range ports {
-		number := fmt.Sprint(p.published())
-		env[fmt.Sprint("PORT", n)] = number
-		env[fmt.Sprint("PORT_", cmp.Or(uint32(p.declared), p.published()))] = number
+		number := portText(p.published())
+		env = env.with("PORT"+strconv.Itoa(n), number)
+		env = env.with("PORT_"+portText(cmp.Or(uint32(p.declared), p.published())), number)
 		if p.name != "" {
-			env["PORT_"+variableName(p.name)] = number
+			env = env.with("PORT_"+variableName(p.name), number)
 		}
 		all = append(all, number)
 	}
 	if len(all) > 0 {
-		env["PORT"], env["PORTS"] = all[0], strings.Join(all, ",")
+		env = env.with("PORT", all[0]).with("PORTS", strings.Join(all, ","))
 	}
-	maps.Copy(env, i.Env)
-	return withUserVariables(a, env, a.Env)
+	return env.withOverrides(i, a.Env).proto(a)
 }
+
+func portText(port uint32) string { return strconv.FormatUint(uint64(port), 10) }
 
 // FixedPortVariables returns the variables in which an app on the host network gets its required ports. On the bridge,
 // they hold host ports instead.
@@ -78,39 +95,36 @@ func FixedPortVariables(a *definition.App) map[string]string {
 // memberEnvironment returns the variables of a pod's n-th container.
 func memberEnvironment(a *definition.App, i *Instance, n int, ports []taskPort) *mesos.Environment {
 	c := a.Pod.Containers[n]
-	env := commonVariables(a, i, i.Members[n])
-	env["MARATHON_CONTAINER_ID"] = c.Name
-	addResourceVariables(env, "MARATHON_CONTAINER_RESOURCE_", c.Resources)
+	env := make(variables, 0, usualVariables).withCommon(a, i.Members[n])
+	env = env.with("HOST", i.Host).with("MARATHON_CONTAINER_ID", c.Name)
+	env = env.withResources("MARATHON_CONTAINER_RESOURCE_", c.Resources)
 	for _, p := range ports {
-		name, listen := variableName(p.name), fmt.Sprint(p.listen)
-		env["ENDPOINT_"+name], env["EP_CONTAINER_"+name] = listen, listen
+		name, listen := variableName(p.name), portText(p.listen)
+		env = env.with("ENDPOINT_"+name, listen).with("EP_CONTAINER_"+name, listen)
 		if p.host != 0 {
-			env["EP_HOST_"+name] = fmt.Sprint(p.host)
+			env = env.with("EP_HOST_"+name, portText(p.host))
 		}
 	}
-	maps.Copy(env, i.Env)
-	return withUserVariables(a, env, a.Env, c.Environment)
+	return env.withOverrides(i, a.Env, c.Environment).proto(a)
 }
 
-// commonVariables returns the variables that Marathon sets for both apps and pods.
-func commonVariables(a *definition.App, i *Instance, task string) map[string]string {
-	env := map[string]string{
-		"HOST": i.Host, "MESOS_TASK_ID": task, "MARATHON_APP_ID": a.ID, "MARATHON_APP_VERSION": a.Version,
-	}
+// withCommon adds the variables that Marathon sets for both apps and pods.
+func (env variables) withCommon(a *definition.App, task string) variables {
+	env = env.with("MESOS_TASK_ID", task).with("MARATHON_APP_ID", a.ID).with("MARATHON_APP_VERSION", a.Version)
 	var names []string
-	for _, name := range slices.Sorted(maps.Keys(a.Labels)) {
+	for _, name := range sortedKeys(a.Labels) {
 		if value := a.Labels[name]; len(name) < maxLabelVariable && len(value) < maxLabelVariable {
-			env["MARATHON_APP_LABEL_"+variableName(name)] = value
-			names = append(names, variableName(name))
+			name = variableName(name)
+			env = env.with("MARATHON_APP_LABEL_"+name, value)
+			names = append(names, name)
 		}
 	}
-	env["MARATHON_APP_LABELS"] = strings.Join(names, " ")
-	return env
+	return env.with("MARATHON_APP_LABELS", strings.Join(names, " "))
 }
 
-func addResourceVariables(env map[string]string, prefix string, r definition.Amounts) {
-	env[prefix+"CPUS"], env[prefix+"MEM"], env[prefix+"DISK"] = decimal(r.CPUs), decimal(r.Mem), decimal(r.Disk)
-	env[prefix+"GPUS"] = strconv.Itoa(int(r.GPUs))
+func (env variables) withResources(prefix string, r definition.Amounts) variables {
+	env = env.with(prefix+"CPUS", decimal(r.CPUs)).with(prefix+"MEM", decimal(r.Mem))
+	return env.with(prefix+"DISK", decimal(r.Disk)).with(prefix+"GPUS", strconv.Itoa(int(r.GPUs)))
 }
 
 // decimal formats a number with a decimal point, as Marathon does: 128.0.
@@ -122,27 +136,44 @@ func decimal(v float64) string {
 	return text
 }
 
-// withUserVariables applies each set of user-defined variables to env in order, and returns the result sorted by name.
-func withUserVariables(a *definition.App, env map[string]string, overrides ...map[string]definition.Variable) *mesos.Environment {
-	all := make(map[string]definition.Variable, len(env))
-	for name, value := range env {
-		all[name] = definition.Variable{Value: value}
+// withOverrides adds the scheduler's variables, and then each set of user-defined ones.
+func (env variables) withOverrides(i *Instance, sets ...map[string]definition.Variable) variables {
+	for name, value := range i.Env {
+		env = env.with(name, value)
 	}
-	for _, variables := range overrides {
-		maps.Copy(all, variables)
-	}
-	out := &mesos.Environment{Variables: make([]*mesos.Environment_Variable, 0, len(all))}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		v := &mesos.Environment_Variable{Name: &name}
-		switch value := all[name]; {
-		case value.Secret != "":
-			v.Type, v.Secret = mesos.Environment_Variable_SECRET.Enum(), secret(a, value.Secret)
-		case value.Config != "":
-			v.Type, v.Secret = mesos.Environment_Variable_SECRET.Enum(), config(a, value.Config)
-		default:
-			v.Value = proto.String(value.Value)
+	for _, set := range sets {
+		for name, v := range set {
+			env = append(env, variable{name, v})
 		}
-		out.Variables = append(out.Variables, v)
+	}
+	return env
+}
+
+// proto returns the variables sorted by name. It reorders env.
+func (env variables) proto(a *definition.App) *mesos.Environment {
+	slices.Reverse(env) // Compact keeps the first one with a name
+	slices.SortStableFunc(env, func(a, b variable) int { return strings.Compare(a.name, b.name) })
+	env = slices.CompactFunc(env, func(a, b variable) bool { return a.name == b.name })
+
+	block := make([]struct { // one allocation for all
+		message     mesos.Environment_Variable
+		name, value string
+	}, len(env))
+	out := &mesos.Environment{Variables: make([]*mesos.Environment_Variable, len(env))}
+	for n, v := range env {
+		b, m := &block[n], &block[n].message
+		b.name = v.name
+		m.Name = &b.name
+		switch {
+		case v.Secret != "":
+			m.Type, m.Secret = mesos.Environment_Variable_SECRET.Enum(), secret(a, v.Secret)
+		case v.Config != "":
+			m.Type, m.Secret = mesos.Environment_Variable_SECRET.Enum(), config(a, v.Config)
+		default:
+			b.value = v.Value
+			m.Value = &b.value
+		}
+		out.Variables[n] = m
 	}
 	return out
 }

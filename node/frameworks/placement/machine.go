@@ -112,7 +112,8 @@ func (m Machine) sizeRefusal(a *definition.App) Refusal {
 	refuse := func(reason, format string, args ...any) Refusal {
 		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: reason, Text: fmt.Sprintf(format, args...)}
 	}
-	has := resource.Sum(usable(m.all.AllocatableTo(a.Role), a)...)
+	parts := usable(m.all.AllocatableTo(a.Role), a)
+	has := parts[0].Add(parts[1])
 	if has.Empty() {
 		return refuse(UnfulfilledRole, "nothing is reserved there for %s", strings.Join(a.AcceptedResourceRoles, ", "))
 	}

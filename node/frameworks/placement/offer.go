@@ -111,6 +111,9 @@ func (o *Offer) checkNode(now time.Time, r *Request) Refusal {
 
 func (o *Offer) checkResources(a *definition.App) Refusal {
 	for _, n := range needs(a, true) {
+		if o.hasPlainly(a, n) {
+			continue
+		}
 		if _, short := o.take(a, n); short != "" {
 			return Refusal{Reason: n.reason, Text: short, Needed: units(n.milli)}
 		}

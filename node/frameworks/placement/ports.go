@@ -63,11 +63,14 @@ func missingPort(a *definition.App, free []resource.Range) uint64 {
 	return 0
 }
 
-func availablePorts(free resource.Set, a *definition.App) (out []resource.Range) {
-	for _, part := range usable(free, a) {
-		out = append(out, part.Ranges("ports")...)
+// availablePorts returns the ports that a definition may use. The caller must not modify them.
+func availablePorts(free resource.Set, a *definition.App) []resource.Range {
+	parts := usable(free, a)
+	reserved, unreserved := parts[0].Ranges("ports"), parts[1].Ranges("ports")
+	if len(reserved) == 0 {
+		return unreserved
 	}
-	return out
+	return slices.Concat(reserved, unreserved)
 }
 
 func containsPort(ranges []resource.Range, port uint64) bool {
@@ -108,6 +111,9 @@ func pickPorts(free []resource.Range, want []int, previous []uint64, random *ran
 			out[i], used[port] = port, true
 		}
 	}
+	if !slices.Contains(out, 0) {
+		return out, ""
+	}
 	pool, poolSize := dynamicPorts(free)
 	for i, p := range want {
 		for p == anyPort && out[i] == 0 {
@@ -126,6 +132,7 @@ func pickPorts(free []resource.Range, want []int, previous []uint64, random *ran
 // dynamicPorts returns the free ports that are preferred for random assignment, and how many there are. It excludes
 // ports below 10000 and the first 100 ports of the default range, to keep them free for services with fixed ports.
 func dynamicPorts(free []resource.Range) (pool []resource.Range, size uint64) {
+	pool = make([]resource.Range, 0, len(free)+1)
 	for _, r := range free {
 		for _, allowed := range []resource.Range{{Begin: 10000, End: 30999}, {Begin: 31100, End: math.MaxUint16}} {
 			if begin, end := max(r.Begin, allowed.Begin), min(r.End, allowed.End); begin <= end {
@@ -166,18 +173,36 @@ func portsOf(from resource.Set, ports []uint64) (out resource.Set) {
 	if len(ports) == 0 {
 		return out
 	}
-	for _, r := range from.Named("ports").Proto() {
-		offered := r.GetRanges().GetRange()
+	sorted := slices.Clone(ports)
+	slices.Sort(sorted)
+	sorted = slices.Compact(sorted)
+	add := func(r *mesos.Resource, isOffered func(port uint64) bool) {
 		r.Ranges = &mesos.Value_Ranges{}
-		for _, p := range slices.Compact(slices.Sorted(slices.Values(ports))) {
-			contains := func(v *mesos.Value_Range) bool { return v.GetBegin() <= p && p <= v.GetEnd() }
-			if p != 0 && slices.ContainsFunc(offered, contains) {
-				r.Ranges.Range = append(r.Ranges.Range, &mesos.Value_Range{Begin: &p, End: &p})
+		for n, p := range sorted {
+			if p != 0 && isOffered(p) {
+				r.Ranges.Range = append(r.Ranges.Range, &mesos.Value_Range{Begin: &sorted[n], End: &sorted[n]})
 			}
 		}
 		if len(r.Ranges.Range) > 0 {
 			out = out.Add(resource.Of(r))
 		}
+	}
+
+	offered := from.Named("ports")
+	if offered.Plain() && !offered.Empty() { // a busy node has many ranges, which need not be converted
+		ranges := offered.Ranges("ports")
+		r := &mesos.Resource{Name: new("ports"), Type: mesos.Value_RANGES.Enum()}
+		if roles := offered.AllocatedRoles(); len(roles) > 0 {
+			r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: &roles[0]}
+		}
+		add(r, func(port uint64) bool { return containsPort(ranges, port) })
+		return out
+	}
+	for _, r := range offered.Proto() {
+		ranges := r.GetRanges().GetRange()
+		add(r, func(port uint64) bool {
+			return slices.ContainsFunc(ranges, func(v *mesos.Value_Range) bool { return v.GetBegin() <= port && port <= v.GetEnd() })
+		})
 	}
 	return out
 }

@@ -24,6 +24,8 @@ type Request struct {
 	Exclude func(agent string) string
 	// Companions are definitions that must be able to run on the same node.
 	Companions []*definition.App
+	// Patterns may be shared with other requests, so that they compile the constraints only once.
+	Patterns Patterns
 
 	Refusals    map[string]Refusal // receives the reasons for skipping offers, by agent ID
 	MaxRefusals int                // maximum number of refusals that one call of Choose may add
@@ -32,7 +34,6 @@ type Request struct {
 	perValue     map[string]map[string]int // number of instances by constraint field and value
 	smallest     map[string]int            // cached results of smallestGroup
 	spares       []spareVolume
-	patterns     patterns
 	csiVolumes   *[]*definition.CSIVolume // cached result of App.CSIVolumes
 	bestPossible rank                     // lower bound on the rank of any suitable offer
 }

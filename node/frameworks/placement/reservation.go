@@ -50,6 +50,7 @@ func InstanceOf(r *mesos.Resource) string {
 // splitReserved separates the resources that are reserved for instances from the others.
 func splitReserved(all []*mesos.Resource) (free []*mesos.Resource, reserved map[string][]*mesos.Resource) {
 	reserved = map[string][]*mesos.Resource{}
+	free = make([]*mesos.Resource, 0, len(all))
 	for _, r := range all {
 		if id := InstanceOf(r); id != "" {
 			reserved[id] = append(reserved[id], r)

@@ -20,7 +20,7 @@ type need struct {
 
 // needs returns the resources that one instance uses: CPUs, memory, disk and GPUs, in this order. If withVolumes is
 // set, the disk amount includes the persistent volumes on the root disk.
-func needs(a *definition.App, withVolumes bool) []need {
+func needs(a *definition.App, withVolumes bool) [4]need {
 	cpus, mem, disk := milli(a.CPUs), milli(a.Mem), milli(a.Disk)
 	if r := a.ExecutorResources; a.HasCustomExecutor() {
 		cpus, mem, disk = cpus+milli(r.CPUs), mem+milli(r.Mem), disk+milli(r.Disk)
@@ -30,7 +30,7 @@ func needs(a *definition.App, withVolumes bool) []need {
 			disk += milli(v.Size)
 		}
 	}
-	return []need{
+	return [4]need{
 		{"cpus", InsufficientCPUs, cpus}, {"mem", InsufficientMemory, mem},
 		{"disk", InsufficientDisk, disk}, {"gpus", InsufficientGPUs, milli(a.GPUs)},
 	}
@@ -38,20 +38,17 @@ func needs(a *definition.App, withVolumes bool) []need {
 
 // usable returns the offered resources that a definition may use. Resources that are reserved for the definition's role
 // come first. A definition with persistent volumes may use only unreserved resources, because the scheduler has to
-// reserve them for the instance.
-func usable(free resource.Set, a *definition.App) []resource.Set {
-	if a.IsResident() {
-		return []resource.Set{free.Unreserved()}
-	}
+// reserve them for the instance. Either set may be empty.
+func usable(free resource.Set, a *definition.App) (out [2]resource.Set) {
 	accepts := func(role string) bool {
 		return len(a.AcceptedResourceRoles) == 0 || slices.Contains(a.AcceptedResourceRoles, role)
 	}
-	var out []resource.Set
-	if a.Role != "*" && accepts(a.Role) {
-		out = append(out, free.Reserved())
+	resident := a.IsResident()
+	if !resident && a.Role != "*" && accepts(a.Role) {
+		out[0] = free.Reserved()
 	}
-	if accepts("*") {
-		out = append(out, free.Unreserved())
+	if resident || accepts("*") {
+		out[1] = free.Unreserved()
 	}
 	return out
 }
@@ -59,7 +56,11 @@ func usable(free resource.Set, a *definition.App) []resource.Set {
 // take selects the given amount of a resource from the usable parts of an offer. If the offer has too little, it also
 // returns a description of the shortage.
 func take(free resource.Set, a *definition.App, name string, amount int64) (resource.Set, string) {
-	out, missing := takeFrom(usable(free, a), name, amount)
+	if amount == 0 {
+		return resource.Set{}, ""
+	}
+	parts := usable(free, a)
+	out, missing := takeFrom(parts[:], name, amount)
 	if missing > 0 {
 		return out, fmt.Sprintf("%s: %g of %g are free", name, units(amount-missing), units(amount))
 	}
@@ -80,6 +81,12 @@ func (o *Offer) take(a *definition.App, n need) (resource.Set, string) {
 		return part, "oversubscription is off; `muster node oversubscription` shows how to turn it on"
 	}
 	return part, "revocable " + short + "; see `muster node oversubscription`"
+}
+
+// hasPlainly reports whether ordinary, unreserved resources cover a need. Otherwise take has to decide, which allocates.
+func (o *Offer) hasPlainly(a *definition.App, n need) bool {
+	unreserved := usable(o.free, a)[1]
+	return !a.Revocable && unreserved.Plain() && unreserved.Scalar(n.name) >= n.milli
 }
 
 // takeFrom returns up to the given amount of a resource, and how much is missing. It skips volumes and named disks.

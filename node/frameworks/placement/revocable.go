@@ -9,7 +9,7 @@ func (b *Batch) ExplainOversubscription(p Policy) {
 }
 
 // wouldEvict reports whether a new instance with the given needs would displace a revocable task.
-func (o *Offer) wouldEvict(needed []need) bool {
+func (o *Offer) wouldEvict(needed [4]need) bool {
 	for _, n := range needed {
 		if spare, limited := o.spare.Get(n.name); limited && n.milli > spare {
 			return true

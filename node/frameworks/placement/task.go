@@ -135,11 +135,32 @@ func optional(s string) *string {
 }
 
 func labels(m map[string]string) *mesos.Labels {
-	out := &mesos.Labels{}
-	for _, name := range slices.Sorted(maps.Keys(m)) {
-		out.Labels = append(out.Labels, &mesos.Label{Key: &name, Value: proto.String(m[name])})
+	if len(m) == 0 {
+		return &mesos.Labels{}
+	}
+
+	block := make([]struct { // one allocation for all
+		label      mesos.Label
+		key, value string
+	}, len(m))
+	out := &mesos.Labels{Labels: make([]*mesos.Label, len(m))}
+	for n, key := range sortedKeys(m) {
+		b := &block[n]
+		b.key, b.value = key, m[key]
+		b.label.Key, b.label.Value = &b.key, &b.value
+		out.Labels[n] = &b.label
 	}
 	return out
+}
+
+// sortedKeys is slices.Sorted(maps.Keys(m)) with at most one allocation.
+func sortedKeys(m map[string]string) []string {
+	keys := make([]string, 0, len(m))
+	for key := range m {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 // RestrictedLabel marks a task that was launched with allowFrom. Its node may not have received that list yet.
