@@ -44,7 +44,7 @@ func instanceFailure(e services.Event) string {
 	if e.Type == "unhealthy_instance_kill_event" {
 		return "failed its health checks"
 	}
-	if e.Type != "status_update_event" || !i.Killed.IsZero() {
+	if e.Type != "status_update_event" || i.Stopping {
 		return ""
 	}
 	switch mesos.TaskState(mesos.TaskState_value[i.State]) {

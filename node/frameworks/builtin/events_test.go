@@ -3,7 +3,6 @@ package builtin
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
@@ -27,15 +26,15 @@ func TestFailedDeploymentNamesNoServiceOfAnotherTeam(t *testing.T) {
 
 func TestOnlyUnintendedStopsAreFailures(t *testing.T) {
 	for _, tc := range []struct {
-		instance services.Instance
+		instance services.EventInstance
 		want     string
 	}{
-		{services.Instance{State: "TASK_FAILED"}, "failed"},
-		{services.Instance{State: "TASK_FAILED", Killed: time.Now()}, ""},
-		{services.Instance{State: "TASK_KILLED"}, ""},
-		{services.Instance{State: "TASK_KILLED", Healthy: new(false)}, "failed its health checks"},
-		{services.Instance{State: "TASK_UNREACHABLE"}, "became unreachable"},
-		{services.Instance{State: "TASK_RUNNING"}, ""},
+		{services.EventInstance{State: "TASK_FAILED"}, "failed"},
+		{services.EventInstance{State: "TASK_FAILED", Stopping: true}, ""},
+		{services.EventInstance{State: "TASK_KILLED"}, ""},
+		{services.EventInstance{State: "TASK_KILLED", Healthy: new(false)}, "failed its health checks"},
+		{services.EventInstance{State: "TASK_UNREACHABLE"}, "became unreachable"},
+		{services.EventInstance{State: "TASK_RUNNING"}, ""},
 	} {
 		if got := instanceFailure(services.Event{Type: "status_update_event", Instance: &tc.instance}); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.instance.State, got, tc.want)

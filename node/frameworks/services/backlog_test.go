@@ -59,7 +59,7 @@ func (f *globalFleet) advance(host string) {
 	} else if i.Phase() == instance.Stopping {
 		f.run("is " + task + " KILLED")
 	} else if !i.Running() {
-		f.run("is " + task + " RUNNING")
+		f.run("is " + task + " RUNNING listening")
 	} else if HasHealthChecks(sv.App) && i.Healthy == nil {
 		f.run("is " + task + " RUNNING healthy")
 	}
@@ -105,9 +105,27 @@ func (f *globalFleet) step(random *rand.Rand) {
 	}
 
 	sv := f.service()
+	f.checkIndexes()
 	f.log = append(f.log, fmt.Sprintf("%+v %+v %d instances, %d deployments, wants %v, refused %v\n",
 		sv.globalStatus(f.now), describeCanary(sv.canaryStatus()), sv.Active.Instances, len(f.s.deployments),
 		sv.nodeWants, slices.Sorted(maps.Keys(sv.refusals))))
+}
+
+// checkIndexes compares the service's indexes with a search of all instances.
+func (f *globalFleet) checkIndexes() {
+	sv, ports, unused := f.service(), 0, 0
+	for _, i := range sv.Instances {
+		if i.OpenPorts > 0 && sv.ready(i) && (ports == 0 || i.OpenPorts < ports) {
+			ports = i.OpenPorts
+		}
+	}
+	for sv.placed.AtIndex[unused] != nil {
+		unused++
+	}
+	if sv.countOpenPorts() != ports || sv.unusedIndexes(1)[0] != unused || sv.usedBelow != unused {
+		f.t.Fatalf("got %d open ports and the unused index %d, want %d and %d",
+			sv.countOpenPorts(), sv.unusedIndexes(1)[0], ports, unused)
+	}
 }
 
 func describeCanary(st *CanaryStatus) string {

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/storage"
 	"muster/offers/mesos"
 )
@@ -12,7 +13,7 @@ import (
 type Event struct {
 	Type       string // Marathon's name for the event
 	Message    string
-	Instance   *Instance
+	Instance   *EventInstance
 	Deployment *Deployment
 	Service    string          // service ID, set for events about a whole service
 	App        *definition.App // for health check events, the definition of the checked service
@@ -29,14 +30,35 @@ func (s *state) emit(e Event) {
 	s.events = append(s.events, e)
 }
 
-func statusUpdate(i *Instance, status *mesos.TaskStatus) Event {
-	c := *i
-	return Event{Type: "status_update_event", Instance: &c, Message: status.GetMessage()}
+// EventInstance has the fields of an Instance that events report. It is a quarter of its size.
+type EventInstance struct {
+	Service, Task, Version string
+	Index                  int
+	Agent, Host            string
+	Ports                  []uint64 // nil for an instance without a task
+	Addresses              []string
+	State                  string
+	Stopping               bool // KILL has been sent
+	Healthy                *bool
+	Health                 []HealthResult
 }
 
-func healthChanged(i *Instance) Event {
-	c := *i
-	return Event{Type: "health_status_changed_event", Instance: &c}
+// ID returns the instance ID.
+func (i *EventInstance) ID() string { return placement.InstanceOfTask(i.Task) }
+
+func instanceEvent(kind string, i *Instance, message string) Event {
+	e := &EventInstance{
+		Service: i.Service, Task: i.Task, Version: i.Version, Index: i.Index, Agent: i.Agent, Host: i.Host,
+		Addresses: i.Addresses, State: i.State, Stopping: !i.Killed.IsZero(), Healthy: i.Healthy, Health: i.Health,
+	}
+	if !i.Dormant {
+		e.Ports = i.Ports
+	}
+	return Event{Type: kind, Instance: e, Message: message}
+}
+
+func statusUpdate(i *Instance, status *mesos.TaskStatus) Event {
+	return instanceEvent("status_update_event", i, status.GetMessage())
 }
 
 func (s *Scheduler) emitDeployment(kind string, d *Deployment, reason string) {
@@ -67,7 +89,6 @@ func (u updater) reportInactive(i *Instance) {
 	was := i.WasInactive
 	i.WasInactive = i.Inactive(u.now, u.Active)
 	if i.WasInactive && !was {
-		c := *i
-		u.emit(Event{Type: InstanceInactive, Instance: &c})
+		u.emit(instanceEvent(InstanceInactive, i, ""))
 	}
 }

@@ -50,14 +50,25 @@ func (g *globalState) skip(host, reason string) {
 	setKey(&g.skipped, reason, append(g.skipped[reason], host))
 }
 
-// matches reports whether the constraints of the active definition allow a node.
-func (sv *Service) matches(n *placement.Node) bool {
-	if sv.matcherFor != sv.Active {
-		sv.matcher = placement.Matcher(sv.Active)
-		sv.matcherFor = sv.Active
-	}
-	return sv.matcher(n)
+// constraintCache holds the compiled constraints of the active definition.
+type constraintCache struct {
+	app      *definition.App
+	matches  func(*placement.Node) bool
+	patterns placement.Patterns
 }
+
+func (sv *Service) constraints() *constraintCache {
+	if c := &sv.constraintCache; c.app != sv.Active {
+		*c = constraintCache{app: sv.Active, matches: placement.Matcher(sv.Active)}
+		if len(sv.Active.Constraints) > 0 {
+			c.patterns = placement.Patterns{}
+		}
+	}
+	return &sv.constraintCache
+}
+
+// matches reports whether the constraints of the active definition allow a node.
+func (sv *Service) matches(n *placement.Node) bool { return sv.constraints().matches(n) }
 
 // convergeGlobal is the part of converge for a global service.
 func (u updater) convergeGlobal() {
@@ -366,6 +377,7 @@ func (p placer) placeGlobal() error {
 		if requests[a] == nil {
 			requests[a] = &placement.Request{
 				App: a, Images: p.imageSupport(a), Refusals: p.refusals, CheckVolume: p.policy.CheckVolume,
+				Patterns: p.constraints().patterns,
 			}
 		}
 		if !p.batch.Fits(requests[a], o) {

@@ -95,8 +95,7 @@ func (u updater) killUnhealthy(i *Instance) {
 	u.madeRoom = u.now
 	u.recordFailure(i, mesos.TaskState_TASK_KILLED.String(), i.Cause, "")
 	u.recordTrialFailure(i)
-	c := *i
-	u.emit(Event{Type: "unhealthy_instance_kill_event", Instance: &c, Message: i.Cause})
+	u.emit(instanceEvent("unhealthy_instance_kill_event", i, i.Cause))
 	u.kill(u.now, i)
 }
 
@@ -115,7 +114,7 @@ func (u updater) applyHealth(i *Instance, status *mesos.TaskStatus) {
 	if i.Healthy == nil || *h != *i.Healthy {
 		u.clearBrokenIfRecovered(i)
 		i.Healthy, i.Since = h, u.now
-		u.emit(healthChanged(i))
+		u.emit(instanceEvent("health_status_changed_event", i, ""))
 	}
 	if *h {
 		u.recordHealthy()
@@ -132,9 +131,9 @@ func (u updater) applyHealth(i *Instance, status *mesos.TaskStatus) {
 		case "consecutive_failures":
 			if n, err := strconv.Atoi(l.GetValue()); err == nil && n != i.Failures {
 				i.Failures = n
-				c := *i
-				a := u.definitionOf(i)
-				u.emit(Event{Type: "failed_health_check_event", Instance: &c, Message: i.Cause, App: a})
+				e := instanceEvent("failed_health_check_event", i, i.Cause)
+				e.App = u.definitionOf(i)
+				u.emit(e)
 			}
 		}
 	}

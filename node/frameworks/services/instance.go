@@ -75,9 +75,13 @@ func (sv *Service) index(i *Instance) {
 func (sv *Service) locate(i *Instance) {
 	if before, known := sv.placed.Of[i]; known {
 		sv.touch(before)
+		if before.Index != i.Index {
+			sv.releaseIndex(before.Index)
+		}
 	}
 	sv.placed.Put(i, instance.Location{Index: i.Index, Agent: i.Agent})
 	sv.touch(sv.placed.Of[i])
+	sv.recordOpenPorts(i, i.OpenPorts)
 }
 
 func (s *state) track(i *Instance, tasks []string) {
@@ -97,7 +101,9 @@ func (sv *Service) unindex(i *Instance) {
 	delete(sv.tasks, i.Task)
 	delete(sv.Instances, i.Task)
 	sv.touch(sv.placed.Of[i])
+	sv.releaseIndex(sv.placed.Of[i].Index)
 	sv.placed.Remove(i)
+	sv.recordOpenPorts(i, 0)
 	for _, m := range i.Members {
 		delete(sv.members, m.Task)
 	}

@@ -199,7 +199,7 @@ func (p placer) request(a *definition.App, maxRefusals int, forCutOff bool) *pla
 	r := &placement.Request{
 		App: a, Images: p.imageSupport(a), Nodes: p.agents, Failures: p.failures, Since: p.since,
 		Refusals: p.refusals, MaxRefusals: maxRefusals, HomeRegion: p.policy.HomeRegion,
-		CheckVolume: p.policy.CheckVolume, Exclude: p.volumeExclusion(a, false),
+		CheckVolume: p.policy.CheckVolume, Exclude: p.volumeExclusion(a, false), Patterns: p.constraints().patterns,
 	}
 	if !forCutOff && p.mayShareCounts(r) {
 		p.shareCounts(r)

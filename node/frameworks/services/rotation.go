@@ -92,12 +92,35 @@ func (sv *Service) canTakeOver(a *definition.App, stopping *Instance) bool {
 // countOpenPorts returns how many ports the serving instances have opened. It takes the minimum, so that one node's
 // report cannot keep other instances out of rotation.
 func (sv *Service) countOpenPorts() (n int) {
-	for _, i := range sv.Instances {
-		if i.OpenPorts > 0 && (n == 0 || i.OpenPorts < n) && sv.ready(i) {
-			n = i.OpenPorts
+	for ports, instances := range sv.byOpenPorts {
+		for i := range instances {
+			if n != 0 && n <= ports {
+				break
+			}
+			if sv.ready(i) {
+				n = ports
+			}
 		}
 	}
 	return n
+}
+
+// recordOpenPorts updates byOpenPorts. ports is 0 for an instance that has been removed.
+func (sv *Service) recordOpenPorts(i *Instance, ports int) {
+	if sv.byOpenPorts[ports][i] {
+		return
+	}
+	for n, instances := range sv.byOpenPorts {
+		delete(instances, i)
+		if len(instances) == 0 {
+			delete(sv.byOpenPorts, n)
+		}
+	}
+	if ports > 0 {
+		instances := sv.byOpenPorts[ports]
+		setKey(&instances, i, true)
+		setKey(&sv.byOpenPorts, ports, instances)
+	}
 }
 
 // addListeningLabel keeps a task without health checks out of rotation until it listens like the serving instances.

@@ -104,6 +104,9 @@ func (u updater) deleteVacancies(c *census) (changed bool) {
 	return changed
 }
 
+// releaseIndex must be called when an instance leaves an index.
+func (sv *Service) releaseIndex(index int) { sv.usedBelow = max(min(sv.usedBelow, index), 0) }
+
 // unusedIndexes returns n instance indexes that a service does not use: those with a layer, and then the lowest.
 func (sv *Service) unusedIndexes(n int) (out []int) {
 	for index := range sv.placedLayers.AtIndex {
@@ -113,7 +116,10 @@ func (sv *Service) unusedIndexes(n int) (out []int) {
 	}
 	slices.Sort(out)
 	out = out[:min(len(out), n)]
-	for index := 0; len(out) < n; index++ {
+	for sv.placed.AtIndex[sv.usedBelow] != nil {
+		sv.usedBelow++
+	}
+	for index := sv.usedBelow; len(out) < n; index++ {
 		if sv.placed.AtIndex[index] == nil && sv.placedLayers.AtIndex[index] == nil {
 			out = append(out, index)
 		}

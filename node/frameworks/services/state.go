@@ -85,7 +85,11 @@ type Service struct {
 
 	previousAgents map[int]string // by instance index; not stored; see recordPreviousAgent
 
-	obstacleCache placement.ObstacleCache
+	obstacleCache   placement.ObstacleCache
+	constraintCache constraintCache
+
+	usedBelow   int                        // every lower index has an instance
+	byOpenPorts map[int]map[*Instance]bool // the instances that have opened ports, by their number
 
 	wasHealthy bool   // see recordHealthy
 	wasTenant  bool   // see recordTenant
@@ -110,8 +114,6 @@ type Service struct {
 	placed       instance.Locations[*Instance]
 	placedLayers instance.Locations[*layer]
 	scope        scope
-	matcher      func(*placement.Node) bool // see matches
-	matcherFor   *definition.App
 	autoscaler   autoscaler
 	rebalancer   rebalancer
 	replicaKey   replicaKey

@@ -74,7 +74,8 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 		if alive(status.GetState()) {
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		} else if status.GetState().Terminal() {
-			s.emit(Event{Type: "unknown_instance_terminated_event", Instance: &Instance{Task: task, State: status.GetState().String()}})
+			unknown := &EventInstance{Task: task, State: status.GetState().String()}
+			s.emit(Event{Type: "unknown_instance_terminated_event", Instance: unknown})
 		}
 		return
 	}

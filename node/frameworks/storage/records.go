@@ -58,9 +58,7 @@ type moveRecord struct {
 // InstanceRecord returns what a scheduler stores for one of the service's instances.
 func (vol *Volume) InstanceRecord(i *instance.Instance) any {
 	if c := vol.copyOf(i); c != nil {
-		r := vol.recordOf(c)
-		r.Instance = i
-		return r
+		return c.recordWith(i)
 	}
 	if i.Vacant() {
 		return &copyRecord{Instance: i, Generation: vol.vacated[i.Index]}
@@ -112,8 +110,12 @@ func (cat *core) recordOf(c *Copy) *copyRecord {
 		i.Dormant = true
 		i.KillPending = c.leftBehind
 	}
+	return c.recordWith(&i)
+}
+
+func (c *Copy) recordWith(i *instance.Instance) *copyRecord {
 	return &copyRecord{
-		Instance: &i, Generation: c.generation, Wipe: c.state == stateDeleting, Lost: c.IsLost(), Displaced: c.displaced,
+		Instance: i, Generation: c.generation, Wipe: c.state == stateDeleting, Lost: c.IsLost(), Displaced: c.displaced,
 		ManualRestore: c.manual, Provisional: c.creation == provisional, Unverified: c.creation == unverified,
 	}
 }

@@ -176,10 +176,9 @@ func (a *API) publishInstance(e services.Event) {
 	default:
 		message := e.Message
 		a.events.addLazily(e.Type, i.Service, func() map[string]any {
-			t := tasksOf(services.Status{Instances: []services.Instance{*i}})[0]
 			return map[string]any{
 				"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": message, "appId": i.Service,
-				"host": i.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": i.Version,
+				"host": i.Host, "ipAddresses": addressesOf(i.Addresses), "ports": hostPorts(i.Ports), "version": i.Version,
 			}
 		})
 		a.publishCondition(i, "")
@@ -187,7 +186,7 @@ func (a *API) publishInstance(e services.Event) {
 }
 
 // publishCondition reports an instance's condition, which is that of its task unless override is set.
-func (a *API) publishCondition(i *services.Instance, override string) {
+func (a *API) publishCondition(i *services.EventInstance, override string) {
 	a.events.addLazily("instance_changed_event", i.Service, func() map[string]any {
 		return map[string]any{
 			"instanceId": i.ID(), "condition": cmp.Or(override, condition(i.State)), "runSpecId": i.Service,

@@ -220,6 +220,18 @@ func hostPorts(ports []uint64) []uint64 {
 	return slices.DeleteFunc(append([]uint64{}, ports...), func(p uint64) bool { return p == 0 })
 }
 
+func addressesOf(ips []string) []Address {
+	all := []Address{}
+	for _, ip := range ips {
+		protocol := "IPv4"
+		if strings.Contains(ip, ":") {
+			protocol = "IPv6"
+		}
+		all = append(all, Address{ip, protocol})
+	}
+	return all
+}
+
 func tasksOf(st services.Status) []Task {
 	out := make([]Task, 0, len(st.Instances))
 	ports, now := services.ServicePorts(st.App), time.Now()
@@ -227,7 +239,7 @@ func tasksOf(st services.Status) []Task {
 		t := Task{
 			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports,
 			SlaveID: i.Agent, State: i.State, StagedAt: definition.Timestamp(i.Staged), Version: i.Version,
-			IPAddresses: []Address{}, LocalVolumes: localVolumes(i.Service, i.Volumes), Index: &i.Index,
+			IPAddresses: addressesOf(i.Addresses), LocalVolumes: localVolumes(i.Service, i.Volumes), Index: &i.Index,
 			Region: i.Region, Zone: i.Zone, Role: i.Role, OfflineRestarts: i.OfflineRestarts(), Progress: i.Progress,
 			KeepsFiles: i.Layer != "",
 			Unpinned:   i.Unpinned,
@@ -252,13 +264,6 @@ func tasksOf(st services.Status) []Task {
 			t.Ports = []uint64{}
 		} else if !i.Started.IsZero() {
 			t.StartedAt = definition.Timestamp(i.Started)
-		}
-		for _, ip := range i.Addresses {
-			protocol := "IPv4"
-			if strings.Contains(ip, ":") {
-				protocol = "IPv6"
-			}
-			t.IPAddresses = append(t.IPAddresses, Address{ip, protocol})
 		}
 		t.Health = healthOf(st.App, &i, now)
 		if a := st.App; a != nil && len(a.ReadinessChecks) > 0 && i.Config == a.VersionInfo.LastConfigChange {
