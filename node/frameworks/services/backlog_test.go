@@ -113,7 +113,8 @@ func (f *globalFleet) step(random *rand.Rand) {
 
 // checkIndexes compares the service's indexes with a search of all instances.
 func (f *globalFleet) checkIndexes() {
-	sv, ports, unused := f.service(), 0, 0
+	sv := f.service()
+	var ports, unused int
 	for _, i := range sv.Instances {
 		if i.OpenPorts > 0 && sv.ready(i) && (ports == 0 || i.OpenPorts < ports) {
 			ports = i.OpenPorts
