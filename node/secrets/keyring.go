@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,6 +29,23 @@ func decodeKeyring(stored []byte) (ring keyring, err error) {
 
 // keyIn returns the cluster key of a stored keyring, or ErrLocked.
 func (s *Store) keyIn(stored []byte) (key, error) {
+	if last := s.opened.Load(); last != nil && bytes.Equal(last.stored, stored) { // every launch needs the key
+		return last.key, nil
+	}
+	k, err := s.openKeyring(stored)
+	if err == nil {
+		s.opened.Store(&openedKeyring{stored, k})
+	}
+	return k, err
+}
+
+// openedKeyring is a result of keyIn.
+type openedKeyring struct {
+	stored []byte
+	key    key
+}
+
+func (s *Store) openKeyring(stored []byte) (key, error) {
 	ring, err := decodeKeyring(stored)
 	if err != nil {
 		return key{}, err

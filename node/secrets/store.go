@@ -75,6 +75,7 @@ type Store struct {
 	cfg      storeConfig
 	table    *feature.Table[[]byte] // serializes changes; readers and the schedulers never wait for it
 	key      atomic.Pointer[key]    // the cluster key that was last used
+	opened   atomic.Pointer[openedKeyring]
 	removing atomic.Pointer[string] // the key of a record that Lookup must not return
 
 	usage   usageIndex
