@@ -110,7 +110,7 @@ func (r *Receivers) Delayed() bool { return len(r.due) > 0 }
 func (r *Receivers) nextFrame(f *receiver, reconnect bool) (*frame, error) {
 	next := &version{whole: r.latest.table}
 	if f.request.getsPart(r.latest.nodes) {
-		if s, ok := r.latest.index.Select(f.id, f.request.Part.Keys); ok && !s.PreferWhole {
+		if s, ok := r.latest.index.SelectCached(f.id, f.request.Part.Keys, &f.cache); ok && !s.PreferWhole {
 			next = &version{part: s}
 		}
 	}

@@ -107,12 +107,15 @@ func (l *Leader) versionFor(f *follower) *version {
 	if !r.getsPart(latest.nodes) {
 		f.wholeUntil = time.Time{}
 	} else if !f.partTooLarge() {
-		s, ok := latest.index.Select(f.id, r.Part.Keys)
+		s, ok := latest.index.SelectCached(f.id, r.Part.Keys, &f.cache)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
 			v = &version{part: s, keys: r.Part.Keys}
 		} else {
 			f.wholeUntil = time.Now().Add(keyLifetime)
 		}
+	}
+	if v.whole != nil {
+		f.cache = subset.Cache{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

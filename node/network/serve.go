@@ -38,6 +38,7 @@ type follower struct {
 	entries int            // the size of its partial map
 
 	// Owned by sendUpdates.
+	cache      subset.Cache
 	hasWhole   bool
 	wholeUntil time.Time        // set when its part is too large
 	wholeAfter time.Time        // see wholeMapDue

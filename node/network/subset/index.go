@@ -31,11 +31,12 @@ const (
 	byKey                     // a netmap.Key: the nodes and workloads that it names
 	byMachine                 // an address: the site's nodes that have it
 	siteLayout                // the number of cells of the site
-	siteNodes                 // the nodes of a cell of the site, and their tasks if it is the only cell
+	siteNodes                 // the nodes of a cell of the site; if it is the only cell, also their large services and other tasks
 	nodeTasks                 // a node ID: its tasks
 	allTasks                  // a workload: its tasks
 	hostPortTasks             // a workload: its tasks that accept connections to their machine's address at the site
 	siteTasks                 // a large workload: its tasks at the site
+	serviceAtSite             // a large service: its tasks at a site that is not split
 	outsideTasks              // a large workload: its tasks without a cluster address
 	servicePools              // a large service: its pools at the site, or in the cluster
 	sparePools                // a pool: the pool of its tasks outside the site
@@ -61,6 +62,8 @@ type list struct {
 	tasks     sets.Set[*task]
 	pools     sets.Set[*pool]
 	labels    []string
+
+	edits uint64 // the number of updates that have touched the list
 
 	// These fields are set only during Apply.
 	edited       bool
@@ -247,6 +250,7 @@ func (x *Index) editMembers(k topicKey) *list {
 func (x *Index) markEdited(l *list) *list {
 	if !l.edited {
 		l.edited = true
+		l.edits++
 		l.digestBefore = l.digest
 		x.edited = append(x.edited, l)
 	}

@@ -265,13 +265,17 @@ func (s *selector) addSubcells(p *pool) bool {
 
 func (s *selector) addSpares(w *workload, listedIn topicKey) {
 	for _, p := range s.read(listedIn).pools.Items() {
-		nodes := s.scope.Spares[w.name]
 		for _, t := range s.localCell(p) {
 			s.addTasks(t)
-			nodes = append(nodes, t.Node)
+			s.addSpareNode(w, t.Node)
 		}
-		slices.Sort(nodes)
-		s.scope.Spares[w.name] = slices.Compact(nodes)
+	}
+}
+
+func (s *selector) addSpareNode(w *workload, id netmap.NodeID) {
+	nodes := s.scope.Spares[w.name]
+	if i, found := slices.BinarySearch(nodes, id); !found {
+		s.scope.Spares[w.name] = slices.Insert(nodes, i, id)
 	}
 }
 

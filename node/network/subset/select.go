@@ -17,6 +17,11 @@ const (
 // Select returns what a node needs for its tasks and its site, and what it has requested with keys. It returns false
 // if the node should get the whole map instead.
 func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) {
+	return x.SelectCached(self, keys, &Cache{})
+}
+
+// SelectCached is like Select, but reuses the unchanged fragments of the node's previous selection.
+func (x *Index) SelectCached(self netmap.NodeID, keys []netmap.Key, cache *Cache) (Selection, bool) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	s := x.newSelector(self)
@@ -27,7 +32,7 @@ func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) 
 	s.addCommon()
 	s.addPublished()
 	preferWhole := len(s.entries) > maxCommonEntries
-	s.addSite()
+	s.addSite(cache)
 	s.addLocalTasks()
 	s.addRequested(keys)
 	slices.Sort(s.topics)
@@ -56,11 +61,15 @@ type selector struct {
 	scope         netmap.Scope
 	topics        []Topic
 	nodes         []*node
-	services      map[*workload]sampleSize // those of scope.Services
+	services      map[*workload]bool // those that addService has added
+	paths         map[pathUse]bool
 	handled       map[netmap.Key]bool
 	hosts         map[string]bool
 	largeClients  map[*workload]bool // see addClients
 	usesHostPorts map[*workload]bool // has a key for each local workload
+
+	scratch      *selector // builds fragments
+	siteServices []*workload
 }
 
 func (x *Index) newSelector(self netmap.NodeID) *selector {
@@ -98,32 +107,18 @@ func (s *selector) addTasks(tasks ...*task) {
 	}
 }
 
-// sampleSize tells how many backends of a large service a selection has.
-type sampleSize uint8
-
-const (
-	smallSample sampleSize = 1 + iota // see addSmallSample
-	fullSample
-)
-
 // addService makes a service's virtual IP usable.
-func (s *selector) addService(w *workload) { s.addBackends(w, fullSample) }
-
-func (s *selector) addBackends(w *workload, size sampleSize) {
-	if w.isJob || s.services[w] >= size {
+func (s *selector) addService(w *workload) {
+	if w.isJob || s.services[w] {
 		return
 	}
 	s.addEntry(w.entry)
-	s.services[w] = size
+	s.services[w] = true
 	s.scope.Services[w.name] = w.coverage
-	switch {
-	case !w.large:
-		s.services[w] = fullSample
-		s.addTasks(s.read(topicKey{kind: allTasks, of: w.name}).tasks.Items()...)
-	case size == smallSample:
-		s.addSmallSample(w)
-	default:
+	if w.large {
 		s.addSample(w)
+	} else {
+		s.addTasks(s.read(topicKey{kind: allTasks, of: w.name}).tasks.Items()...)
 	}
 }
 
@@ -169,23 +164,24 @@ func (s *selector) addPublished() {
 	}
 }
 
-func (s *selector) addSite() {
+func (s *selector) addSite(cache *Cache) {
 	s.read(topicKey{kind: siteLayout, site: s.site})
 	s.scope.Cells = s.index.siteCells[s.site]
 	cell := s.read(topicKey{kind: siteNodes, site: s.site, cell: s.self.Cell(s.scope.Cells)})
 	s.addNodes(cell.nodes.Items()...)
-	s.addTasks(cell.tasks.Items()...)
 	for _, t := range cell.tasks.Items() {
-		s.addBackends(t.workload, smallSample)
+		s.addEntry(t.entry) // its node is in the cell, and addService adds its service
+		s.addService(t.workload)
 	}
+	s.addFragments(cell.workloads.Items(), cache)
 }
 
 func (s *selector) addLocalTasks() {
 	for _, t := range s.read(topicKey{kind: nodeTasks, of: string(s.self)}).tasks.Items() {
 		w := t.workload
-		s.usesHostPorts[w] = s.usesHostPorts[w] || t.usesHostPorts()
+		s.usesHostPorts[w] = s.usesHostPorts[w] || t.usesHostPorts
 		s.addTasks(t)
-		if !w.large || t.Locality == netmap.NodeLocal || len(w.Published) > 0 {
+		if !w.large || t.isNodeLocal || len(w.Published) > 0 {
 			s.addService(w)
 		}
 		if c := t.compose(); c != nil {
@@ -213,10 +209,28 @@ func (s *selector) addIngress(server *workload) {
 	}
 }
 
+// pathUse is a way in which a selection reads the workloads of a path. The workloads of one group share their paths.
+type pathUse struct {
+	kind      kind
+	path      string
+	hostPorts bool
+}
+
+func (s *selector) isFirstUse(use pathUse) bool {
+	if s.paths[use] {
+		return false
+	}
+	s.paths[use] = true
+	return true
+}
+
 // addClients adds the tasks that a local workload's allowFrom admits. Those of a large client are needed only on the
 // nodes that are in the selection, because the tunnel accepts no packets from any other.
 func (s *selector) addClients(server *workload, hostPorts bool) {
 	for _, path := range server.clientPaths() {
+		if !s.isFirstUse(pathUse{belowPath, path, hostPorts}) {
+			continue
+		}
 		for _, w := range s.read(topicKey{kind: belowPath, of: path}).workloads.Items() {
 			if !w.large {
 				s.addTasks(s.read(topicKey{kind: allTasks, of: w.name}).tasks.Items()...)
@@ -248,6 +262,9 @@ func (s *selector) addLargeClients() {
 // its other tasks from connecting to them.
 func (s *selector) addServers(client *workload) {
 	for _, path := range client.paths {
+		if !s.isFirstUse(pathUse{kind: admitting, path: path}) {
+			continue
+		}
 		for _, w := range s.read(topicKey{kind: admitting, of: path}).workloads.Items() {
 			s.addTasks(s.read(topicKey{kind: hostPortTasks, of: w.name, site: s.site}).tasks.Items()...)
 		}

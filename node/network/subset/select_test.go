@@ -13,6 +13,7 @@ import (
 	"muster/isolate/network/cluster"
 	"muster/node/netmap"
 	"muster/node/netmap/route"
+	"muster/node/network/replica"
 	"muster/node/network/rules"
 	"muster/p2p/tunnel"
 )
@@ -300,10 +301,10 @@ func TestUnchangedSelectionAllocatesNothingPerEntry(t *testing.T) {
 	for i := range 20 {
 		addService(m, fmt.Sprint("/s", i), rand.Perm(200)...)
 	}
-	x, held := indexOf(t, m), &Held{}
+	x, held, cache := indexOf(t, m), &Held{}, &Cache{}
 	mustSelect(t, x, nodeID(100)).CopyTo(held)
 	allocations := testing.AllocsPerRun(10, func() {
-		s := mustSelect(t, x, nodeID(100))
+		s, _ := x.SelectCached(nodeID(100), nil, cache)
 		defer s.Release()
 		if u, _ := s.UpdateSince(held); !u.Empty() {
 			t.Errorf("got the update %v", u)
@@ -326,5 +327,84 @@ func TestDigestCoversEveryFieldOfAScope(t *testing.T) {
 	}
 	if n := reflect.TypeFor[netmap.Scope]().NumField(); n != 9 {
 		t.Errorf("a scope has %d fields; add the new ones to digestOfScope and to this test", n)
+	}
+}
+
+// withOneBackendChanged returns a copy of m in which one backend of each service has a random state.
+func withOneBackendChanged(r *rand.Rand, m *netmap.Map) *netmap.Map {
+	next := *m
+	next.Services = maps.Clone(m.Services)
+	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
+		if s := m.Services[name].WithBackends(nil); len(s.Backends) > 0 {
+			s.Backends[r.IntN(len(s.Backends))].State = pick(r, netmap.Ready, netmap.Unready)
+			next.Services[name] = s
+		}
+	}
+	return &next
+}
+
+func TestUpdateTurnsTheHeldPartIntoTheSelection(t *testing.T) {
+	r, m := rand.New(rand.NewPCG(1, 4)), randomMap(0)
+	table := tableOf(t, m)
+	x, held, caches := NewIndex(m, table, voters), make([]Held, randomNodes/5), make([]Cache, randomNodes/5)
+	for step, target := 0, m; step < 40; step++ {
+		if step%8 == 0 {
+			target = randomTarget(r)
+		}
+		next := withOneBackendChanged(r, m)
+		if step%4 == 0 {
+			next = moveTowards(t, r, m, target)
+		}
+		changes, err := replica.Diff(m, next)
+		if err != nil {
+			t.Fatal(err)
+		}
+		table = table.WithChanges(changes)
+		x.Apply(replica.Compare(m, next), table, voters)
+		m = next
+
+		for i := range held {
+			s, ok := x.SelectCached(nodeID(5*i), nil, &caches[i])
+			if !ok {
+				continue
+			}
+			full := mustSelect(t, x, nodeID(5*i))
+			if len(full.Entries()) != s.Len() || !slices.Equal(s.Topics, full.Topics) {
+				t.Fatalf("step %d, node %d: the cache changes the size or the topics", step, 5*i)
+			}
+			before := new(replica.Table).WithChanges(held[i].Part().Entries())
+			got, _ := s.UpdateSince(&held[i])
+			if want := new(replica.Table).WithChanges(full.Entries()).UpdateSince(before); !reflect.DeepEqual(got, want) {
+				t.Fatalf("step %d, node %d: got %d changes, want %d", step, 5*i, len(got.Entries), len(want.Entries))
+			}
+			s.CopyTo(&held[i])
+			s.Release()
+		}
+	}
+}
+
+// BenchmarkSelectGlobalServices selects for the workers of sites of ten, which all run 50 services.
+func BenchmarkSelectGlobalServices(b *testing.B) {
+	const nodes = 2000
+	m := newMap(nodes, 1)
+	for i := 1; i < nodes; i++ {
+		m.Nodes[nodeID(i)].Site = fmt.Sprint(i / 10)
+	}
+	for i := range 50 {
+		addService(m, fmt.Sprint("/shop/s", i), rand.Perm(nodes)...)
+	}
+	x, held, ids := indexOf(b, m), make([]Held, nodes), slices.Collect(maps.Keys(m.Nodes))
+	caches := make([]Cache, nodes)
+	update := func(i int) {
+		s, _ := x.SelectCached(ids[i], nil, &caches[i])
+		s.UpdateSince(&held[i])
+		s.CopyTo(&held[i])
+		s.Release()
+	}
+	for i := range nodes {
+		update(i)
+	}
+	for i := 0; b.Loop(); i++ {
+		update(i % nodes)
 	}
 }

@@ -29,7 +29,8 @@ func (h *Held) Part() replica.Part { return h.entries }
 // entrySet holds the entries of a selection, and the buffers for comparing them with those that a node holds.
 type entrySet struct {
 	entries  replica.Part            // without the scope
-	isHeld   map[*replica.Entry]bool // has a key for each of entries; UpdateSince sets the values
+	selected map[*replica.Entry]bool // has a key for each of entries
+	added    map[*replica.Entry]bool
 	replaced map[string]*replica.Entry
 	changes  replica.Entries
 
@@ -42,8 +43,8 @@ func (s *entrySet) addEntry(e *replica.Entry) bool {
 	if e == nil {
 		return false
 	}
-	s.isHeld[e] = false
-	if len(s.isHeld) == len(s.entries) {
+	s.selected[e] = true
+	if len(s.selected) == len(s.entries) {
 		return false
 	}
 	s.entries = append(s.entries, e)
@@ -57,10 +58,16 @@ func (x *Index) takeSelector() *selector {
 	case s := <-x.idleSelectors:
 		return s
 	default:
+		return makeSelector()
 	}
+}
+
+func makeSelector() *selector {
 	return &selector{
-		isHeld: map[*replica.Entry]bool{}, replaced: map[string]*replica.Entry{}, changes: replica.Entries{},
-		services: map[*workload]sampleSize{}, handled: map[netmap.Key]bool{}, hosts: map[string]bool{},
+		selected: map[*replica.Entry]bool{}, added: map[*replica.Entry]bool{},
+		replaced: map[string]*replica.Entry{}, changes: replica.Entries{},
+		services: map[*workload]bool{}, paths: map[pathUse]bool{},
+		handled: map[netmap.Key]bool{}, hosts: map[string]bool{},
 		largeClients: map[*workload]bool{}, usesHostPorts: map[*workload]bool{},
 		scope: netmap.Scope{
 			Services: map[string]netmap.Coverage{}, Spares: map[string][]netmap.NodeID{}, TLDs: map[string][]string{},
@@ -74,7 +81,17 @@ func (sel Selection) Release() {
 	if s == nil || len(s.entries) > maxEntries {
 		return
 	}
-	clear(s.isHeld)
+	s.reset()
+	select {
+	case s.index.idleSelectors <- s:
+	default:
+	}
+}
+
+func (s *selector) reset() {
+	clear(s.selected)
+	clear(s.paths)
+	clear(s.added)
 	clear(s.replaced)
 	clear(s.changes)
 	clear(s.services)
@@ -95,10 +112,6 @@ func (sel Selection) Release() {
 	s.site = ""
 	s.table = nil
 	s.encodedScope = nil
-	select {
-	case s.index.idleSelectors <- s:
-	default:
-	}
 }
 
 // Len returns the number of entries.
@@ -127,21 +140,28 @@ func (sel Selection) LocalNode() []byte {
 // Release.
 func (sel Selection) UpdateSince(old *Held) (u replica.Update, canWait bool) {
 	s := sel.selector
-	scope := s.scopeEntry(old)
-	s.isHeld[scope] = false
+	s.selected[s.scopeEntry(old)] = true
+
+	// Both lists are in nearly the same order, so most entries need no lookup.
+	next := sel.Part()
 	for _, e := range old.entries {
-		if _, selected := s.isHeld[e]; selected {
-			s.isHeld[e] = true
-		} else {
+		switch {
+		case len(next) > 0 && next[0] == e:
+			next = next[1:]
+		case s.added[e]: // it has only moved
+			delete(s.added, e)
+		case s.selected[e]:
+			position := slices.Index(next, e)
+			s.markAdded(next[:position])
+			next = next[position+1:]
+		default:
 			s.replaced[e.Key] = e
 			s.changes[e.Key] = nil
 		}
 	}
+	s.markAdded(next)
 
-	for e, held := range s.isHeld {
-		if held {
-			continue
-		}
+	for e := range s.added {
 		s.changes[e.Key] = e.Value
 		if e.Equal(s.replaced[e.Key]) { // it has changed back, or belongs to a new index
 			delete(s.changes, e.Key)
@@ -149,6 +169,12 @@ func (sel Selection) UpdateSince(old *Held) (u replica.Update, canWait bool) {
 	}
 	u.Entries = s.changes
 	return u, s.table.CanWaitReplacing(u, s.self, func(key string) *replica.Entry { return s.replaced[key] })
+}
+
+func (s *entrySet) markAdded(entries replica.Part) {
+	for _, e := range entries {
+		s.added[e] = true
+	}
 }
 
 // CopyTo records that a node holds the selection.

@@ -13,8 +13,13 @@ type task struct {
 	job      *netmap.JobTask // nil for a service's task
 	entry    *replica.Entry
 
+	// Copies of the backend's properties, so that a selection reads only this struct.
+	usesHostPorts bool // the task accepts connections to its machine's address
+	isNodeLocal   bool
+
 	// Set by listTask.
 	host   *node // nil outside the cluster network
+	site   *list // the site that lists the workload because of this task; serviceAtSite is then the last of lists
 	digest uint64
 	lists  []*list
 	pools  []*pool
@@ -25,11 +30,6 @@ func (t *task) compose() *netmap.Compose {
 		return t.job.Compose
 	}
 	return t.workload.Compose
-}
-
-// usesHostPorts reports whether the task accepts connections to its machine's address.
-func (t *task) usesHostPorts() bool {
-	return !t.Own || slices.ContainsFunc(t.Ports, func(p netmap.Port) bool { return p.Host != 0 })
 }
 
 func (x *Index) applyTasks(d replica.Delta) {
@@ -51,6 +51,8 @@ func (x *Index) applyTasks(d replica.Delta) {
 }
 
 func (x *Index) putTask(t *task) {
+	t.usesHostPorts = !t.Own || slices.ContainsFunc(t.Ports, func(p netmap.Port) bool { return p.Host != 0 })
+	t.isNodeLocal = t.Locality == netmap.NodeLocal
 	x.tasks[t.entry.Key] = t
 	x.tasksByNode.Add(t.Node, t)
 	x.staleTasks.Add(t)
@@ -96,6 +98,14 @@ func (x *Index) listTask(t *task) {
 	}
 	listIn(topicKey{kind: nodeTasks, of: string(t.Node)})
 	site := t.host.Site
+	if x.siteCells[site] == 0 && w.large && !w.isJob {
+		listIn(topicKey{kind: serviceAtSite, of: w.name, site: site})
+		t.site = x.editMembers(topicKey{kind: siteNodes, site: site})
+		if t.site.workloads.Add(w) {
+			t.site.digest += hash(w.workloadID)
+		}
+		return
+	}
 	if x.siteCells[site] == 0 {
 		listIn(topicKey{kind: siteNodes, site: site})
 		return
@@ -103,7 +113,7 @@ func (x *Index) listTask(t *task) {
 	if w.large {
 		listIn(topicKey{kind: siteTasks, of: w.name, site: site})
 	}
-	if len(w.AllowFrom) > 0 && t.usesHostPorts() {
+	if len(w.AllowFrom) > 0 && t.usesHostPorts {
 		listIn(topicKey{kind: hostPortTasks, of: w.name, site: site})
 	}
 }
@@ -112,6 +122,11 @@ func (x *Index) unlistTask(t *task) {
 	for _, l := range t.lists {
 		x.markEdited(l).removeTask(t)
 	}
+	if t.site != nil && t.lists[len(t.lists)-1].tasks.Len() == 0 {
+		x.markEdited(t.site).workloads.Remove(t.workload)
+		t.site.digest -= hash(t.workload.workloadID)
+	}
+	t.site = nil
 	for _, p := range t.pools {
 		x.removeFromPool(p, t)
 		x.stalePools.Add(p)
