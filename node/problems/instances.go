@@ -63,6 +63,13 @@ func (f *findings) addUnconfirmed(service string, n Node) {
 }
 
 func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory) {
+	// A rollout has a finding for each instance that is waiting, and append would allocate them five times over.
+	faults := 0
+	for _, service := range s.Services {
+		faults += len(service.Faults)
+	}
+	*f = slices.Grow(*f, faults+faults/8)
+
 	nodes, losses := s.indexNodes(), s.indexLosses()
 	for _, service := range s.Services {
 		var offline []string

@@ -32,8 +32,11 @@ type problemKey struct {
 func (t *Tracker) Update(s *Snapshot) []Problem {
 	t.trackCrashes(s)
 	found := append(applyRules(s, t.crashes), t.trackAddresses(s)...).linkNodes()
-	t.unconfirmed = nil
-	started, current := make(map[problemKey]time.Time, len(found)), found[:0]
+
+	// During a rollout, most findings are unconfirmed, so those stay in place.
+	t.unconfirmed = found[:0]
+	started := make(map[problemKey]time.Time, len(found))
+	var current []Problem
 	for _, p := range found {
 		key := problemKey{p.Kind, p.Subject, cmp.Or(p.NodeID, p.Node), p.part}
 		if since, known := t.started[key]; known {

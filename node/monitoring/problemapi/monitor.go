@@ -18,6 +18,15 @@ const (
 	refreshWait   = 15 * time.Second
 )
 
+// During a rollout in a large cluster, an evaluation visits every waiting instance, and can take seconds. Readers then
+// get the previous result sooner, and may cause fewer evaluations.
+const (
+	largeCluster     = 200 // nodes
+	largeReadWait    = 500 * time.Millisecond
+	maxResultAge     = 10 * time.Second
+	maxResultAgeEach = 30 * time.Millisecond // per node, if that is longer
+)
+
 // Source replaces its parts of a snapshot, or leaves them unchanged if it fails. It must not modify the slices and maps
 // that are already there, because readers share them.
 type Source func(context.Context, *problems.Snapshot) error
@@ -108,7 +117,11 @@ func (m *Monitor) read(ctx context.Context, refresh bool) (*result, error) {
 		t.requests.send(ctx, readWait, refresh)
 	}
 	t.poller.requests.send(ctx, wait, refresh)
-	t.requests.send(ctx, readWait, refresh)
+	wait = readWait
+	if !refresh && t.countNodes() > largeCluster {
+		wait = largeReadWait
+	}
+	t.requests.send(ctx, wait, refresh)
 	if r := t.latest.Load(); r != nil {
 		return r, nil
 	}
@@ -135,12 +148,22 @@ func (t *term) run(ctx context.Context) {
 		case <-timer.C:
 			evaluate()
 		case r := <-t.requests:
-			if r.refresh && !r.sent.Before(began) || time.Since(began) >= min(max(50*took, time.Second), 10*time.Second) {
+			maxAge := max(maxResultAge, time.Duration(t.countNodes())*maxResultAgeEach)
+			outdated := time.Since(began) >= min(max(50*took, time.Second), maxAge)
+			if outdated || (r.refresh && !r.sent.Before(began)) {
 				evaluate()
 			}
 			close(r.done)
 		}
 	}
+}
+
+// countNodes returns the number of nodes in the last evaluation.
+func (t *term) countNodes() int {
+	if r := t.latest.Load(); r != nil {
+		return len(r.Nodes)
+	}
+	return 0
 }
 
 func (t *term) evaluate(ctx context.Context) {

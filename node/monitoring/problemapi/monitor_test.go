@@ -27,6 +27,7 @@ type fakeCluster struct {
 	mux                  *feature.Mux
 	reports, evaluations atomic.Int64
 	broken, leaderless   atomic.Bool
+	slow                 atomic.Bool // an evaluation takes until its timeout
 }
 
 func newCluster(t testing.TB, size int, nodeState string) *fakeCluster {
@@ -44,7 +45,10 @@ func newCluster(t testing.TB, size int, nodeState string) *fakeCluster {
 		Members: func() problems.Cluster { return all.Cluster },
 		Filter:  func(r *http.Request) problems.Filter { return problems.Filter{Group: r.FormValue("as")} },
 		Report:  func(bool) problems.Report { c.reports.Add(1); return problems.Report{Time: time.Now()} },
-		Sources: map[string]Source{"services": func(_ context.Context, s *problems.Snapshot) error {
+		Sources: map[string]Source{"services": func(ctx context.Context, s *problems.Snapshot) error {
+			if c.slow.Load() {
+				<-ctx.Done()
+			}
 			if c.evaluations.Add(1); c.broken.Load() {
 				return errors.New("busy")
 			}
@@ -198,6 +202,26 @@ func TestNodeWarningsQueryOnlyTheirNodes(t *testing.T) {
 		query.Add(problems.AgentParameter, "one too many")
 		if _, err := parseQuery(query, problems.Filter{}); feature.Status(err) != http.StatusBadRequest {
 			t.Errorf("got %v for too many agents, want status 400", err)
+		}
+	})
+}
+
+func TestSlowEvaluationsOfALargeClusterAreRareAndDelayNoReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2000, "")
+		c.expect(t, "", "service_down")
+		c.slow.Store(true)
+		c.evaluations.Store(0)
+		for range 12 {
+			time.Sleep(5 * time.Second)
+			began := time.Now()
+			c.expect(t, "", "service_down")
+			if waited := time.Since(began); waited > largeReadWait {
+				t.Fatalf("a reader waited for %v of virtual time", waited)
+			}
+		}
+		if got := c.evaluations.Load(); got > 2 {
+			t.Errorf("got %d evaluations in a minute, want at most 2", got)
 		}
 	})
 }
