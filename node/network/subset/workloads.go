@@ -173,6 +173,7 @@ func (x *Index) countTLDs(w *workload, change int) {
 				continue
 			}
 			l := x.edit(topicKey{kind: usedTLDs, of: parent})
+			l.labels = slices.Clone(l.labels) // a selection encodes its scope after it has unlocked the index
 			if i, found := slices.BinarySearch(l.labels, label); found {
 				l.labels, l.digest = slices.Delete(l.labels, i, i+1), l.digest-hash(label)
 			} else {
