@@ -29,6 +29,7 @@ const (
 	// the period over which the dials are spread.
 	leaderDialEach  = 500 * time.Microsecond // for dials to the leader
 	reserveDialEach = 30 * time.Millisecond  // for dials to the other voters, and for dials through relays
+	rescueDialEach  = 5 * time.Millisecond   // for dials to the other voters while no connected voter responds
 	// failoverTime is how long the workers of a large cluster postpone their dials after losing a voter, so that the
 	// dials do not compete with an election for CPU and network.
 	failoverTime = 3 * time.Second
@@ -136,6 +137,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 		voters[0], voters[i] = voters[i], voters[0] // dial the admitting voter first; it is probably still the leader
 	}
 	anyVoter, rank := slices.ContainsFunc(voters, m.connectedTo), 0
+	responds := func(p identity.PeerID) bool { return m.connectedTo(p) && m.directory.Alive(p, now) }
 	for _, p := range voters {
 		if p == m.id.Peer || m.connectedTo(p) || m.host.IsRemoved(p) {
 			continue
@@ -151,6 +153,9 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 			t.delay = failoverTime + m.spread(leaderDialEach)
 		case p == m.directory.Leader():
 			t.delay = m.spread(leaderDialEach)
+		case anyVoter && !slices.ContainsFunc(voters, responds):
+			// The only connected voter may be a leader that has lost power, and its connection stays open for a while.
+			t.delay = failoverTime + m.spread(rescueDialEach)
 		case anyVoter:
 			// This connection is not urgent, because the voter that is already connected will report any new leader.
 			t.delay = 2*failoverTime + m.spread(reserveDialEach)

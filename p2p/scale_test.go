@@ -179,6 +179,26 @@ func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
 	})
 }
 
+// Right after they have joined, or after the other voters have restarted, workers are connected only to the leader.
+func TestWorkersWithoutOtherVotersFindTheNewLeader_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		for i := 1; i < large; i++ { // use the delays of a much larger cluster
+			f.Mesh(i).Directory().ApplyReports(f.Mesh(0).ID(), directory.Update{Size: 2000}, time.Now())
+		}
+		elapse(3 * time.Second)
+		for i := voters; i < large; i++ {
+			f.Mesh(i).Disconnect(f.Mesh(1).ID())
+			f.Mesh(i).Disconnect(f.Mesh(2).ID())
+		}
+
+		f.machine(0).PowerOff()
+		elapse(4 * time.Second)
+		f.Lead(1, 2, 0, 1, 2)
+		elapse(26 * time.Second)
+		f.expectLeader(t, 1, 1)
+	})
+}
+
 // The voters can dial every worker, so no worker announces a relay.
 func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
 	var workers sync.Map
