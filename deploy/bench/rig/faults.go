@@ -69,11 +69,16 @@ func (w *worker) crashes(command string) bool {
 }
 
 // applyFault sets the fault of a worker that has joined, and returns the commands that it then runs.
-func (w *worker) applyFault(f fault) (commands []string) {
+func (w *worker) applyFault(f fault) []string {
 	w.fault.set(f)
+	return w.crash(w.crashes)
+}
+
+// crash makes the containers with the selected commands exit, and returns the commands of the others.
+func (w *worker) crash(selected func(command string) bool) (commands []string) {
 	for _, id := range w.driver.Running() {
 		spec, _ := w.driver.Spec(id) // empty if the container was just destroyed
-		if command := spec.Command.GetValue(); !w.crashes(command) {
+		if command := spec.Command.GetValue(); !selected(command) {
 			commands = append(commands, command)
 		} else if err := w.driver.Exit(id, isolate.Exit{Code: 1}); err != nil {
 			w.log.Debug("the container has already exited", "err", err)

@@ -12,6 +12,7 @@ import (
 type hostQuery struct {
 	Memory bool             // measure the memory, which takes a garbage collection
 	Faults map[string]fault // by worker; unless it is nil, it replaces all faults
+	Crash  string           // the containers with this command exit
 }
 
 type hostStatus struct {
@@ -41,6 +42,9 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseli
 				status.Commands[w.name] = w.applyFault(query.Faults[w.name])
 				status.Files[w.name] = w.mountedFiles()
 			}
+			if query.Crash != "" {
+				w.crash(func(command string) bool { return command == query.Crash })
+			}
 			if w.kernel.Status().Address.IsValid() {
 				status.Networked++
 			}
@@ -54,14 +58,24 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseli
 	}
 }
 
+func (h *host) query(query hostQuery) (status hostStatus, err error) {
+	if err = h.in.Encode(query); err == nil {
+		err = h.out.Decode(&status)
+	}
+	if err != nil {
+		return status, fmt.Errorf("query a host: %w", err)
+	}
+	return status, nil
+}
+
 // queryHosts returns the sum over all hosts.
 func (r *rig) queryHosts(query hostQuery) (sum hostStatus, err error) {
 	sum.Commands = map[string][]string{}
 	sum.Files = map[string][]string{}
 	for _, h := range r.hosts {
-		var status hostStatus
-		if err := errors.Join(h.in.Encode(query), h.out.Decode(&status)); err != nil {
-			return sum, errors.Join(fmt.Errorf("query a host: %w", err), r.checkHosts())
+		status, err := h.query(query)
+		if err != nil {
+			return sum, errors.Join(err, r.checkHosts())
 		}
 		sum.Networked += status.Networked
 		maps.Copy(sum.Commands, status.Commands)

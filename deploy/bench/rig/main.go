@@ -30,6 +30,7 @@ const maxNodes = 250 * 256
 type options struct {
 	nodes, perProcess int
 	services, volumes int
+	replicated, small int
 	workerCores       float64
 	siteSize          int
 	memory            float64 // bytes; see memoryVariable
@@ -74,8 +75,10 @@ func parseOptions(args []string) (o options, err error) {
 	flags.IntVar(&o.nodes, "nodes", 2000, "number of workers")
 	flags.IntVar(&o.perProcess, "per-process", 500, "maximum number of workers in one process")
 	flags.IntVar(&o.siteSize, "site-size", 10, "number of workers at one site")
-	flags.IntVar(&o.services, "services", 10, "number of services in the phases global and update")
+	flags.IntVar(&o.services, "services", 10, "number of services in the phases global, update and load")
 	flags.IntVar(&o.volumes, "volumes", 0, "how many of these services have a persistent volume")
+	flags.IntVar(&o.replicated, "replicated", 0, "how many others are replicated instead of global")
+	flags.IntVar(&o.small, "small", 5000, "number of services in the phase small")
 	flags.Float64Var(&o.workerCores, "worker-cores", 0, "CPU limit of all workers in the phases global and update")
 	flags.BoolVar(&o.burst, "burst", false, "overload test: start all workers immediately, and give the voters no priority")
 	flags.StringVar(&o.muster, "muster", "bin/muster", "path of the muster binary that the voters run")
@@ -103,6 +106,10 @@ func parseOptions(args []string) (o options, err error) {
 		return o, fmt.Errorf("-services: %d is not positive", o.services)
 	case o.volumes < 0 || o.volumes > o.services:
 		return o, fmt.Errorf("-volumes: %d is not between 0 and %d", o.volumes, o.services)
+	case o.replicated < 0 || o.replicated > o.services-o.volumes:
+		return o, fmt.Errorf("-replicated: %d is not between 0 and %d", o.replicated, o.services-o.volumes)
+	case o.small < 1:
+		return o, fmt.Errorf("-small: %d is not positive", o.small)
 	case o.workerCores < 0:
 		return o, fmt.Errorf("-worker-cores: %v is negative", o.workerCores)
 	case o.idle <= 0:

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +20,17 @@ type measurement struct {
 func (r *rig) record(name string, value float64, unit string) {
 	m := measurement{r.phase + "/" + name, value, unit}
 	r.measurements = append(r.measurements, m)
-	fmt.Printf("%-32s %10.3f %s\n", m.Name, m.Value, m.Unit)
+	fmt.Printf("%-44s %10.3f %s\n", m.Name, m.Value, m.Unit)
+}
+
+// recorded returns a result of the running phase, or 0 if there is none.
+func (r *rig) recorded(name string) float64 {
+	for _, m := range slices.Backward(r.measurements) {
+		if m.Name == r.phase+"/"+name {
+			return m.Value
+		}
+	}
+	return 0
 }
 
 // usage is the resource usage of one or more processes.

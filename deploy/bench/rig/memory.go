@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 
 	"muster/telemetry"
 )
@@ -44,4 +45,18 @@ func checkMemory(pids []int, limit float64) error {
 			total/1e9, memoryVariable, limit/1e9)
 	}
 	return nil
+}
+
+// readPeakMemory returns the highest resident memory of a process so far, in bytes.
+func readPeakMemory(pid int) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	var kibibytes float64
+	if _, err := fmt.Sscan(rest, &kibibytes); err != nil {
+		return 0, fmt.Errorf("read the peak memory of process %d: %w", pid, err)
+	}
+	return kibibytes * 1024, nil
 }

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"muster/deploy/testbed"
 	"muster/telemetry/profiling"
@@ -21,11 +24,50 @@ type profiler struct {
 
 // profiled returns the names of the processes to profile, by their IDs.
 func (r *rig) profiled() map[int]string {
-	names := map[int]string{r.hosts[0].cmd.Process.Pid: "host"}
+	names := map[int]string{}
+	if len(r.hosts) > 0 {
+		names[r.hosts[0].cmd.Process.Pid] = "host"
+	}
 	for _, d := range r.voters.Running() {
 		names[d.PID()] = d.Name
 	}
 	return names
+}
+
+// profileFile returns the path of a process's profiles in the running phase, without an extension.
+func (r *rig) profileFile(process string) string {
+	return filepath.Join(r.profiler.out, r.phase+"-"+process)
+}
+
+// saveHeap writes a heap profile, which counts the allocations since the start of the process.
+func (p *profiler) saveHeap(pid int, file string) error {
+	heap, err := profiling.Start(p.sockets, pid, "heap")
+	if err != nil {
+		return fmt.Errorf("profile the heap (was -muster built with -tags profiling?): %w", err)
+	}
+	return heap.Save(file)
+}
+
+// basePath is where a heap profile from the start of the phase waits until the leader at its end is known.
+func (p *profiler) basePath(pid int) string {
+	return filepath.Join(p.out, fmt.Sprintf("%d.base", pid))
+}
+
+// saveBaseProfiles writes the heap profiles of the start of a phase.
+func (r *rig) saveBaseProfiles() error {
+	p := &r.profiler
+	if p.out == "" {
+		return nil
+	}
+	errs := []error{os.MkdirAll(p.out, 0o755)}
+	pids := r.allPIDs()
+	names := r.profiled()
+	for _, pid := range pids { // the host comes first, because it takes the longest
+		if names[pid] != "" {
+			errs = append(errs, p.saveHeap(pid, p.basePath(pid)))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // startProfiles starts CPU profiles. It waits for processes that have only just started.
@@ -48,7 +90,7 @@ func (r *rig) startProfiles(ctx context.Context) error {
 	return nil
 }
 
-// saveProfiles writes the files PHASE-PROCESS.cpu and PHASE-PROCESS.heap. PROCESS is "leader" for the voter that is the
+// saveProfiles writes the files PHASE-PROCESS.cpu, .heap and .base. PROCESS is "leader" for the voter that is the
 // leader at the end of the phase.
 func (r *rig) saveProfiles(ctx context.Context) error {
 	p := &r.profiler
@@ -59,17 +101,21 @@ func (r *rig) saveProfiles(ctx context.Context) error {
 	if leader, _, err := r.leader(context.WithoutCancel(ctx)); err == nil { // a failed phase may have no leader
 		names[leader.PID()] = "leader"
 	}
-	errs := []error{os.MkdirAll(p.out, 0o755)}
-	for pid, name := range names {
-		file := filepath.Join(p.out, r.phase+"-"+name)
-		errs = append(errs, p.running[pid].Save(file+".cpu"))
-		heap, err := profiling.Start(p.sockets, pid, "heap")
-		if err == nil {
-			err = heap.Save(file + ".heap")
-		}
-		errs = append(errs, err)
+	if err := os.MkdirAll(p.out, 0o755); err != nil {
+		return err
 	}
-	return errors.Join(errs...)
+	var g errgroup.Group // a slow host must not lengthen the leader's profiles
+	for pid, name := range names {
+		g.Go(func() error {
+			file := r.profileFile(name)
+			err := os.Rename(p.basePath(pid), file+".base")
+			if errors.Is(err, fs.ErrNotExist) { // the process is new
+				err = nil
+			}
+			return errors.Join(err, p.running[pid].Save(file+".cpu"), p.saveHeap(pid, file+".heap"))
+		})
+	}
+	return g.Wait()
 }
 
 // readAllocated returns the bytes that each running voter has allocated, by process ID. It is empty without -profiles.
