@@ -38,7 +38,7 @@ func run(ctx context.Context) error {
 			return fleet.Child(ctx)
 		}
 	}
-	verbose := flag.Bool("v", false, "print progress while the fleet benchmarks run")
+	verbose := flag.Bool("v", false, "print progress while the fleet and rig benchmarks run")
 	out := flag.String("o", "bench.json", "write the results to this JSON file")
 	muster := flag.String("muster", "bin/muster", "path of the muster binary to measure")
 	against := flag.String("against", "", "compare with an earlier release: a commit, a muster binary, or \"last\"")

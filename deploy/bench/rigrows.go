@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 )
 
 // rigNodes is the number of workers in most benchmarks named rig/*.
@@ -27,31 +28,18 @@ func rigRows() []row {
 		"-services", "1", "-phases", "settle,idle,service,global,pause,update,leader-killed",
 	}}
 	release := rigRun{nodes: 200, flags: []string{"-site-size", "1", "-phases", "release", "-timeout", "20m"}}
-	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
-		return row{
-			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, timeout: 30 * time.Minute,
-			measure: func(ctx context.Context, m *machine) (outcome, error) {
-				return run.outcome(ctx, m, measurement, notes)
-			},
-		}
-	}
-	return append([]row{
-		newRow("join", "join/time", "s", 60, "join/"),
-		newRow("restart", "restart/time", "s", 60, "restart/"),
-		newRow("leader-killed", "leader-killed/time", "s", 15, "leader-killed/"),
-		newRow("service", "service/time", "s", 30, "service/", "dns/"),
-		newRow("ui-nodes", "reads/leader-ui-nodes", "ms", 500, "reads/"),
-		newRow("leader-idle-cpu", "idle/leader-cpu", "%", 10, "idle/leader-", "idle/worker-", "idle/wire-"),
-		newRow("leader-memory", "idle/leader-memory", "MB", 1000),
-		newRow("voter-idle-cpu", "idle/voter-cpu", "%", 10, "idle/voter-"),
+	return slices.Concat([]row{
+		run.newRow("join", "join/time", "s", 60, "join/"),
+		run.newRow("restart", "restart/time", "s", 60, "restart/"),
+		run.newRow("leader-killed", "leader-killed/time", "s", 15, "leader-killed/"),
+		run.newRow("service", "service/time", "s", 30, "service/", "dns/"),
+		run.newRow("ui-nodes", "reads/leader-ui-nodes", "ms", 500, "reads/"),
+		run.newRow("leader-idle-cpu", "idle/leader-cpu", "%", 10, "idle/leader-", "idle/worker-", "idle/wire-"),
+		run.newRow("leader-memory", "idle/leader-memory", "MB", 1000),
+		run.newRow("voter-idle-cpu", "idle/voter-cpu", "%", 10, "idle/voter-"),
+		labels.newRow("label-change", "label/agents-labeled", "s", 10, "label/"),
 		{
-			name: "rig/label-change", unit: "s", goal: 10, better: lower, root: true, timeout: 30 * time.Minute,
-			measure: func(ctx context.Context, m *machine) (outcome, error) {
-				return labels.outcome(ctx, m, "label/agents-labeled", []string{"label/"})
-			},
-		},
-		{
-			name: "rig/pause", unit: "s", goal: 60, better: lower, root: true, timeout: 30 * time.Minute,
+			name: "rig/pause", unit: "s", goal: 60, better: lower, root: true, timeout: rigTimeout,
 			measure: func(ctx context.Context, m *machine) (outcome, error) {
 				notes := []string{"pause/", "update/", "global/", "idle/leader-cpu", "leader-killed/"}
 				o, err := pause.outcome(ctx, m, "pause/time", notes)
@@ -59,13 +47,13 @@ func rigRows() []row {
 			},
 		},
 		{
-			name: "rig/release", unit: "s", noGoal: true, better: lower, root: true, timeout: 30 * time.Minute,
+			name: "rig/release", unit: "s", noGoal: true, better: lower, root: true, timeout: rigTimeout,
 			measure: func(ctx context.Context, m *machine) (outcome, error) {
 				o, err := release.outcome(ctx, m, "release/other-waves", []string{"release/"})
 				return o, cmp.Or(err, release.err) // the rollback must finish too
 			},
 		},
-	}, largeRigRows()...)
+	}, largeRigRows(), rigCostRows(), rigLoadRows())
 }
 
 // largeRigRows returns the benchmarks with 5,000 workers. Two of them are ratios to a run with 250 workers.
@@ -73,28 +61,12 @@ func largeRigRows() []row {
 	// The rollout comes last, because it overloads a machine with two cores.
 	flags := []string{"-timeout", "10m", "-phases", "settings,settle,dns,idle,churn,leader-killed,service"}
 	large, small := rigRun{nodes: 5000, flags: flags}, rigRun{nodes: 250, flags: flags}
-	absolute := func(name, measurement string, goal float64, notes ...string) row {
-		return row{
-			name: "rig/5000-" + name, unit: "s", goal: goal, better: lower, root: true, timeout: time.Hour,
-			measure: func(ctx context.Context, m *machine) (outcome, error) {
-				return large.outcome(ctx, m, measurement, notes)
-			},
-		}
-	}
-	relative := func(name, measurement string) row {
-		r := absolute(name, measurement, 1.3)
-		r.unit = "×"
-		r.measure = func(ctx context.Context, m *machine) (outcome, error) {
-			return large.relativeTo(ctx, m, &small, measurement)
-		}
-		return r
-	}
 	return []row{
-		absolute("join", "join/time", 180, "join/", "idle/"),
-		absolute("leader-killed", "leader-killed/time", 20, "leader-killed/"),
-		absolute("service", "service/time", 75, "service/"), // the rate of rig/service
-		relative("worker-memory", "churn/worker-live-memory"),
-		relative("worker-traffic", "churn/worker-traffic"),
+		large.newRow("5000-join", "join/time", "s", 180, "join/", "idle/"),
+		large.newRow("5000-leader-killed", "leader-killed/time", "s", 20, "leader-killed/"),
+		large.newRow("5000-service", "service/time", "s", 75, "service/"), // the rate of rig/service
+		large.newRatioRow("5000-worker-memory", "churn/worker-live-memory", &small, 1.3, "churn/worker-"),
+		large.newRatioRow("5000-worker-traffic", "churn/worker-traffic", &small, 1.3, "churn/worker-"),
 	}
 }
 
@@ -102,6 +74,7 @@ func largeRigRows() []row {
 type rigRun struct {
 	nodes        int
 	flags        []string
+	profiles     string // if set, the voters are built for profiling, and this directory in bin/profiles gets the results
 	done         bool
 	err          error
 	measurements []struct {
@@ -132,8 +105,9 @@ func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes 
 }
 
 // relativeTo returns the ratio of a measurement to the same one in another run.
-func (r *rigRun) relativeTo(ctx context.Context, m *machine, base *rigRun, name string) (outcome, error) {
-	prefixes := []string{"churn/worker-"}
+func (r *rigRun) relativeTo(
+	ctx context.Context, m *machine, base *rigRun, name string, prefixes []string,
+) (outcome, error) {
 	divisor, err := base.outcome(ctx, m, name, prefixes)
 	if err != nil {
 		return outcome{}, err
@@ -158,21 +132,46 @@ func (r *rigRun) run(ctx context.Context, m *machine) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	binary, results := filepath.Join(dir, "rig"), filepath.Join(dir, "rig.json")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", binary, "./deploy/bench/rig")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the rig: %w: %s", err, out)
+	if err := buildGo(ctx, binary, "./deploy/bench/rig"); err != nil {
+		return err
 	}
-	cmd := exec.CommandContext(ctx, binary, "-muster", m.muster, "-nodes", strconv.Itoa(r.nodes), "-o", results)
-	cmd.Args = append(cmd.Args, r.flags...)
+	args := append([]string{"-nodes", strconv.Itoa(r.nodes), "-o", results}, r.flags...)
+	muster := m.muster
+	if r.profiles != "" {
+		muster = filepath.Join(dir, "muster")
+		if err := buildGo(ctx, muster, "-tags", "profiling", "./cmd/muster"); err != nil {
+			return err
+		}
+		args = append(args, "-profiles", filepath.Join("bin", "profiles", r.profiles))
+	}
+
+	cmd := exec.CommandContext(ctx, binary, append(args, "-muster", muster)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the rig stop its cluster
-	out, runErr := cmd.CombinedOutput()
-	if runErr != nil {
-		runErr = fmt.Errorf("the rig: %w: %s", runErr, out[max(0, len(out)-3000):])
+	var progress bytes.Buffer
+	cmd.Stderr = &progress
+	if m.verbose {
+		cmd.Stderr = io.MultiWriter(&progress, os.Stderr)
 	}
+	// A run is long and may be interrupted, so each measurement is printed immediately.
+	cmd.Stdout = os.Stderr
+	fmt.Fprintf(os.Stderr, "\nrig -nodes %d %s\n", r.nodes, strings.Join(r.flags, " "))
+	runErr := cmd.Run()
+	if runErr != nil {
+		runErr = fmt.Errorf("the rig: %w: %s", runErr, progress.Bytes()[max(0, progress.Len()-1000):])
+	}
+
 	text, err := os.ReadFile(results)
 	if err == nil {
 		err = json.Unmarshal(text, &r.measurements)
 	}
 	return errors.Join(runErr, err)
+}
+
+func buildGo(ctx context.Context, binary string, args ...string) error {
+	build := exec.CommandContext(ctx, "go", append([]string{"build", "-trimpath", "-o", binary}, args...)...)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s: %w: %s", filepath.Base(binary), err, out)
+	}
+	return nil
 }

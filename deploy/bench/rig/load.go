@@ -97,7 +97,9 @@ func (r *rig) recordProbe(p *probe) {
 		return
 	}
 	slices.Sort(p.durations)
-	r.record(p.name+"-slowest", slices.Max(p.durations).Seconds(), "s")
+	if p.failures == 0 { // a quick failure must not pass for a quick response
+		r.record(p.name+"-slowest", slices.Max(p.durations).Seconds(), "s")
+	}
 	r.record(p.name+"-median", p.durations[len(p.durations)/2].Seconds(), "s")
 	r.record(p.name+"-attempts", float64(len(p.durations)), "")
 	r.record(p.name+"-failures", float64(p.failures), "")
