@@ -24,7 +24,8 @@ func TestTwentyWorkersPassAllPhases(t *testing.T) {
 	output := filepath.Join(t.TempDir(), "rig.json")
 	err := run(t.Context(), []string{
 		"-muster", "../../../bin/muster", "-nodes", "20", "-per-process", "12", "-idle", "200ms", "-timeout", "2m",
-		"-o", output, "-phases", defaultPhases + ",global,update", "-services", "2", "-volumes", "1", "-worker-cores", "0.5",
+		"-o", output, "-phases", defaultPhases + ",global,update,load,small", "-small", "5",
+		"-services", "3", "-volumes", "1", "-replicated", "1", "-worker-cores", "0.5",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -45,6 +46,7 @@ func TestTwentyWorkersPassAllPhases(t *testing.T) {
 		"join/time", "join/worker-cpu", "service/time", "reads/worker-state", "dns/time", "leader-killed/time",
 		"restart/time", "idle/leader-memory", "idle/voter-memory", "idle/worker-memory", "join/networked",
 		"settings/time", "churn/worker-traffic", "churn/worker-live-memory", "global/time", "update/time",
+		"update/leader-cpu-per-instance", "load/status-slowest", "load/restart-slowest", "small/time",
 	} {
 		if got[name] <= 0 {
 			t.Errorf("%s = %v, want a positive value", name, got[name])

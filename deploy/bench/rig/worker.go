@@ -196,9 +196,16 @@ func (idleSource) Remove(string)                 {}
 func (idleSource) Close() error                  { return nil }
 
 func (s idleSource) Read() (map[string]telemetry.Sample, error) {
-	samples := map[string]telemetry.Sample{}
-	for _, id := range s.driver.Running() {
+	running := s.driver.Running()
+	samples := make(map[string]telemetry.Sample, len(running))
+	for _, id := range running {
 		samples[string(id)] = telemetry.Sample{At: time.Now()}
 	}
 	return samples, nil
+}
+
+// ReadOne makes a single sample cheap, as it is with the real sources.
+func (s idleSource) ReadOne(id string) (telemetry.Sample, bool) {
+	_, err := s.driver.Status(isolate.ID(id))
+	return telemetry.Sample{At: time.Now()}, err == nil
 }
