@@ -129,7 +129,7 @@ var mayImport = map[string][]string{
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/traffic":        {"isolate", "offers/mesos"},
-	"node/agent/workload":       {"offers/tenant", "offers/extension/composelabel", "offers/extension/tasklabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/protocol", "offers/resource"},
+	"node/agent/workload":       {"node/agent/outputs", "offers/tenant", "offers/extension/composelabel", "offers/extension/tasklabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/trash":          {"isolate"},
 	"node/agent/volume":         {"offers/extension/claimvolume", "node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/extension/generation"},
 

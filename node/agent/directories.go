@@ -55,8 +55,12 @@ func (a *Agent) executorOutputs(e *workload.Executor) []outputs.File {
 }
 
 func (a *Agent) taskOutputs(t *workload.Task) []outputs.File {
-	root := cmp.Or(t.Executor.Launch.GetDirectory(), t.Launch.GetDirectory())
-	return a.cfg.Logs.Files(root, t.Launch.GetDirectory(), spec.OutputLimits(t.Info().GetCommand(), t.Info().GetContainer()))
+	if t.OutputFiles == nil {
+		root := cmp.Or(t.Executor.Launch.GetDirectory(), t.Launch.GetDirectory())
+		limits := spec.OutputLimits(t.Info().GetCommand(), t.Info().GetContainer())
+		t.OutputFiles = a.cfg.Logs.Files(root, t.Launch.GetDirectory(), limits)
+	}
+	return t.OutputFiles
 }
 
 // outputs returns the output files of all running containers.

@@ -22,6 +22,10 @@ const (
 	minInterval = 100 * time.Millisecond
 )
 
+// quietInterval is how long a file must stay unchanged before inotify watches it instead. Such a file is still polled
+// once in each quietInterval, because some writes cause no event, such as those through mmap.
+const quietInterval = 10 * time.Second
+
 // listInterval is how long the files of an exited container may still be polled. Listing the files of all containers
 // costs more than polling them.
 const listInterval = 10 * time.Second
@@ -75,11 +79,13 @@ func (w *Watcher) poll() {
 
 // pollUntilOutdated returns when the next poll is due and needs a new list of files.
 func (w *Watcher) pollUntilOutdated(ctx context.Context, all []File) {
-	timer := time.NewTimer(w.watch.Poll(ctx, all))
+	w.watch.SetFiles(ctx, all)
+	timer := time.NewTimer(w.watch.Poll(ctx))
 	defer timer.Stop()
-	for listed := time.Now(); ; timer.Reset(w.watch.Poll(ctx, all)) {
+	for listed := time.Now(); ; timer.Reset(w.watch.Poll(ctx)) {
 		select {
 		case <-ctx.Done():
+			w.watch.SetFiles(ctx, nil) // releases the inotify watches
 			return
 		case <-timer.C:
 		}
@@ -104,32 +110,56 @@ func NewWatch(log *slog.Logger) *Watch {
 // watched is a file with its size at the last poll.
 type watched struct {
 	File
-	size   int64
-	at     time.Time
-	failed bool // a rotation failure has been logged
-	seen   bool // the file is part of the current poll
+	size    int64
+	at      time.Time // when the size was last known to be current
+	polled  time.Time
+	watchAt time.Time // when the file counts as quiet, unless it changes
+	failed  bool      // a rotation failure has been logged
+	listed  bool      // the file is part of the list that SetFiles is applying
+
+	quiet      atomic.Bool // set and cleared by quietFiles
+	descriptor int32       // owned by quietFiles
 }
 
-// Poll rotates those of the given files that have reached their size limit, and returns the delay until the next call.
-// A file that was passed to the previous call but not to this call is checked one last time.
-func (w *Watch) Poll(ctx context.Context, all []File) time.Duration {
-	wait := interval
+// SetFiles replaces the files to poll. A file that is no longer listed is checked one last time.
+func (w *Watch) SetFiles(ctx context.Context, all []File) {
 	for _, o := range all {
 		f := w.files[o.path]
 		if f == nil {
-			f = &watched{File: o}
+			f = &watched{File: o, watchAt: time.Now().Add(quietInterval)}
 			w.files[o.path] = f
 			w.rotate(f) // also resumes a rotation that a previous daemon left unfinished
 		}
-		f.limit, f.seen = o.limit, true
-		wait = min(wait, w.pollFile(ctx, f))
+		f.limit, f.listed = o.limit, true
 	}
 	for path, f := range w.files {
-		if !f.seen {
+		if !f.listed {
+			quietFiles.remove(f)
 			w.pollFile(ctx, f)
 			delete(w.files, path)
 		}
-		f.seen = false
+		f.listed = false
+	}
+}
+
+// Poll rotates the files that have reached their size limit, and returns the delay until the next call.
+func (w *Watch) Poll(ctx context.Context) time.Duration {
+	now := time.Now()
+	quietFiles.readEvents()
+
+	wait := interval
+	for _, f := range w.files {
+		quiet := f.quiet.Load()
+		if quiet && now.Sub(f.polled) < quietInterval {
+			f.at = now
+			continue
+		}
+		if !quiet && !now.Before(f.watchAt) {
+			quietFiles.add(f) // before the poll, so that no write falls between the two
+			f.watchAt = now.Add(quietInterval)
+		}
+		f.polled = now
+		wait = min(wait, w.pollFile(ctx, f))
 	}
 	return max(wait, minInterval)
 }
@@ -143,6 +173,8 @@ func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 	size, now := written(f.path), time.Now()
 	if size != f.size {
 		w.recordTime(f)
+		quietFiles.remove(f)
+		f.watchAt = now.Add(quietInterval)
 	}
 	if size >= f.limit.Size {
 		w.rotate(f)

@@ -54,3 +54,48 @@ func TestFilesArePolledEverySecondButListedRarely(t *testing.T) {
 		}
 	})
 }
+
+func TestQuietFileIsPolledRarelyButRotatedWithinASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		stdout := filepath.Join(dir, "stdout")
+		limit := logs.Limit{Size: 64 << 10, Keep: 3}
+		w := NewWatch(slog.New(slog.DiscardHandler))
+		w.SetFiles(t.Context(), Rules{Stdout: limit, Stderr: limit}.Files(dir, dir, nil))
+		countPolls := func(d time.Duration) (polls int) {
+			for range d / interval {
+				time.Sleep(interval)
+				w.Poll(t.Context())
+				if w.files[stdout].polled.Equal(time.Now()) {
+					polls++
+				}
+			}
+			return polls
+		}
+
+		// The first write creates the file, and the second one follows an event.
+		for _, rotated := range []string{".1", ".2"} {
+			countPolls(2 * quietInterval)
+			if polls := countPolls(time.Minute); polls != 6 {
+				t.Errorf("polled a quiet file %d times in a minute, want 6", polls)
+			}
+			countPolls(3 * interval)
+			if err := os.WriteFile(stdout, make([]byte, 100<<10), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if polls := countPolls(5 * interval); polls != 5 {
+				t.Errorf("polled a file %d times in the five seconds after a write, want 5", polls)
+			}
+			if _, err := os.Stat(stdout + rotated); err != nil {
+				t.Errorf("not rotated: %v", err)
+			}
+		}
+
+		countPolls(2 * quietInterval)
+		descriptor := w.files[stdout].descriptor
+		w.SetFiles(t.Context(), nil)
+		if files := quietFiles.files[descriptor]; files != nil {
+			t.Errorf("%d files are still watched", len(files))
+		}
+	})
+}

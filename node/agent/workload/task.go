@@ -15,6 +15,7 @@ import (
 	"muster/node/agent/checks"
 	"muster/node/agent/inventory"
 	"muster/node/agent/leader"
+	"muster/node/agent/outputs"
 	"muster/node/agent/sandbox"
 	"muster/node/agent/spec"
 	"muster/node/agent/state"
@@ -56,6 +57,7 @@ type Task struct {
 	Kill            *Kill
 	CompletionTimer *time.Timer // timer that kills the task after max_completion_time
 	Checks          checks.Checks
+	OutputFiles     []outputs.File // cached, because the files of all tasks are listed after each start
 	Offline         tasklabel.OfflinePolicy
 	Restart         Restart
 	StepsDone       int // init steps that have succeeded since the task last started; not checkpointed
