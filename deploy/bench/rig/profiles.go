@@ -112,7 +112,11 @@ func (r *rig) saveProfiles(ctx context.Context) error {
 			if errors.Is(err, fs.ErrNotExist) { // the process is new
 				err = nil
 			}
-			return errors.Join(err, p.running[pid].Save(file+".cpu"), p.saveHeap(pid, file+".heap"))
+			err = errors.Join(err, p.running[pid].Save(file+".cpu"))
+			if name == "host" && ctx.Err() != nil { // an overloaded host would delay the measurements by minutes
+				return err
+			}
+			return errors.Join(err, p.saveHeap(pid, file+".heap"))
 		})
 	}
 	return g.Wait()
