@@ -74,7 +74,7 @@ func largeRigRows() []row {
 type rigRun struct {
 	nodes        int
 	flags        []string
-	profiles     string // if set, the voters are built for profiling, and this directory in bin/profiles gets the results
+	profiles     string // if set, the voters are built for profiling, and their profiles go to bin/profiles/NAME
 	done         bool
 	err          error
 	measurements []struct {

@@ -57,7 +57,7 @@ func rigCostRows() []row {
 	return append(smallRows, largeRows...)
 }
 
-// rigLoadRows returns the benchmarks of a rollout of 100,000 instances, and of one to 5,000 workers that have just joined.
+// rigLoadRows returns the benchmarks of a rollout of 100,000 instances, and of one to 5,000 new workers.
 func rigLoadRows() []row {
 	load := &rigRun{nodes: rigNodes, profiles: "load", flags: []string{
 		"-services", "50", "-replicated", "25", "-phases", "load,leader-killed", "-timeout", "15m",

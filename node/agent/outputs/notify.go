@@ -11,16 +11,16 @@ import (
 // quietFiles is shared by all agents of a process, because the kernel allows a user only 128 inotify instances.
 var quietFiles notifier
 
-// notifier detects the first write to quiet files, so that they need not be polled. It has no goroutine: the kernel queues
-// the events until the next poll reads them. The zero value is ready to use, and safe for concurrent use.
+// notifier detects the first write to quiet files, so that they need not be polled. It has no goroutine: the kernel
+// queues the events until the next poll reads them. The zero value is ready to use, and safe for concurrent use.
 type notifier struct {
 	mu    sync.Mutex
 	fd    int
 	files map[int32][]*watched // by the watch descriptor of their directory; nil until fd is open
 }
 
-// add sets f.quiet until something changes in the file's directory. That also covers a file that is created or replaced.
-// If the kernel grants no watch, f.quiet stays false.
+// add sets f.quiet until something changes in the file's directory. That also covers a file that is created or
+// replaced. If the kernel grants no watch, f.quiet stays false.
 func (n *notifier) add(f *watched) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -34,8 +34,8 @@ func (n *notifier) add(f *watched) {
 	}
 
 	// After its first event, a watch costs the writer nothing.
-	const mask = unix.IN_MODIFY | unix.IN_MOVED_TO | unix.IN_MOVE_SELF | unix.IN_ONESHOT | unix.IN_ONLYDIR | unix.IN_DONT_FOLLOW
-	descriptor, err := unix.InotifyAddWatch(n.fd, f.dir, mask)
+	const events = unix.IN_MODIFY | unix.IN_MOVED_TO | unix.IN_MOVE_SELF
+	descriptor, err := unix.InotifyAddWatch(n.fd, f.dir, events|unix.IN_ONESHOT|unix.IN_ONLYDIR|unix.IN_DONT_FOLLOW)
 	if err != nil {
 		return
 	}
