@@ -19,27 +19,32 @@ import (
 // The index sorts tasks into buckets by name. A query builds records only for the buckets that match the queried name.
 // The next index reuses the records of unchanged buckets.
 type index struct {
-	cluster Cluster
-	base    *builder           // records for machines and schedulers; task records are in buckets
-	buckets map[string]*bucket // keyed by bucketKey
-	domains map[string]bool    // domains that have task records directly below them
-	whole   func() *Records    // builds all records on its first call
-	cost    atomic.Int64       // nanoseconds spent on building the index and its records so far
+	cluster    Cluster
+	base       *builder           // records for machines and schedulers; task records are in buckets
+	buckets    map[string]*bucket // keyed by bucketKey
+	domains    map[string]bool    // domains that have task records directly below them
+	frameworks map[string]string  // domains by framework ID
+	whole      func() *Records    // builds all records on its first call
+	cost       atomic.Int64       // nanoseconds spent on building the index and its records so far
 }
 
 // bucket holds the tasks whose names have the same key, ordered by framework.
 type bucket struct {
-	tasks   []placedTask
+	tasks   []*mesos.Task
 	build   sync.Mutex
 	records atomic.Pointer[Records] // built on first use
 }
 
-// placedTask holds all inputs for building a task's records.
-type placedTask struct {
-	*mesos.Task
+// placement holds the other inputs for building a task's records.
+type placement struct {
 	domain  string
 	machine address
 	down    bool
+}
+
+func (x *index) placementOf(t *mesos.Task) placement {
+	agent := t.GetAgentId().GetValue()
+	return placement{x.frameworks[t.GetFrameworkId().GetValue()], x.base.agents[agent].taskAddress(), x.base.down[agent]}
 }
 
 // bucketKey returns the prefix that a task's name shares with all DNS labels derived from that name. For example, it
@@ -62,13 +67,15 @@ func bucketKeys(name string) []string {
 func newIndex(c Cluster, previous *index) *index {
 	began := time.Now()
 	x := &index{cluster: c, base: newBuilder(c), buckets: map[string]*bucket{}, domains: map[string]bool{}}
+	x.frameworks = map[string]string{}
 	x.whole = sync.OnceValue(func() *Records {
 		defer x.addCost(time.Now())
 		return Build(c)
 	})
 	defer x.addCost(began)
 	byName := map[string][]*bucket{}
-	x.base.addCluster(func(_ *mesos.FrameworkInfo, domain string, tasks []*mesos.Task) {
+	x.base.addCluster(func(info *mesos.FrameworkInfo, domain string, tasks []*mesos.Task) {
+		x.frameworks[info.GetId().GetValue()] = domain
 		if tasks = x.base.resolvable(tasks); len(tasks) > 0 {
 			x.addDomain(domain)
 		}
@@ -80,19 +87,28 @@ func newIndex(c Cluster, previous *index) *index {
 				byName[name] = buckets
 			}
 			for _, b := range buckets {
-				agent := t.GetAgentId().GetValue()
-				b.tasks = append(b.tasks, placedTask{t, domain, x.base.agents[agent].taskAddress(), x.base.down[agent]})
+				b.tasks = append(b.tasks, t)
 			}
 		}
 	})
 	if previous != nil {
-		for key, b := range x.buckets {
-			if old := previous.buckets[key]; old != nil && slices.Equal(old.tasks, b.tasks) {
-				b.records.Store(old.records.Load())
-			}
-		}
+		x.reuseRecords(previous)
 	}
 	return x
+}
+
+// reuseRecords takes over the records of the buckets whose inputs are unchanged.
+func (x *index) reuseRecords(previous *index) {
+	hasMoved := func(t *mesos.Task) bool { return x.placementOf(t) != previous.placementOf(t) }
+	for key, b := range x.buckets {
+		old := previous.buckets[key]
+		if old == nil || old.records.Load() == nil {
+			continue
+		}
+		if slices.Equal(old.tasks, b.tasks) && !slices.ContainsFunc(b.tasks, hasMoved) {
+			b.records.Store(old.records.Load())
+		}
+	}
 }
 
 func (x *index) addCost(since time.Time) { x.cost.Add(int64(time.Since(since))) }
@@ -148,9 +164,9 @@ func (x *index) recordsOf(b *bucket) *Records {
 	part.agents, part.down = x.base.agents, x.base.down
 	var tasks []*mesos.Task
 	for i, t := range b.tasks {
-		tasks = append(tasks, t.Task)
+		tasks = append(tasks, t)
 		if i+1 == len(b.tasks) || b.tasks[i+1].GetFrameworkId().GetValue() != t.GetFrameworkId().GetValue() {
-			part.addTasks(tasks, t.domain, nil)
+			part.addTasks(tasks, x.placementOf(t).domain, nil)
 			tasks = nil
 		}
 	}
