@@ -8,6 +8,7 @@ import (
 	"encoding/json/jsontext"
 	"io"
 	"iter"
+	"slices"
 	"sync"
 
 	"golang.org/x/time/rate"
@@ -108,8 +109,13 @@ func encodeFrame(u update) (*frame, error) {
 	if err != nil {
 		return nil, err
 	}
+	size := framePrefix + len(updateHead) + len(tail)
+	for key, value := range u.Entries {
+		size += len(key) + len(value) + len(`,"":null`)
+	}
 	f, first := idleFrames.Get().(*frame), true
-	f.data = append(append(f.data[:0], make([]byte, framePrefix)...), updateHead...)
+	f.data = slices.Grow(f.data[:0], size)
+	f.data = append(append(f.data, make([]byte, framePrefix)...), updateHead...)
 	for key, value := range u.Entries {
 		f.data = appendEntry(f.data, first, key, value)
 		first = false
