@@ -129,7 +129,7 @@ func (f *frames) body(from source) error {
 	return nil
 }
 
-// idleBatches holds *bytes.Buffer values. A link has one only while it writes, because the leader has thousands of links.
+// idleBatches holds *bytes.Buffer values. A link has one only while it writes, because a leader has many links.
 var idleBatches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // write appends m to the current batch, and writes the batch if flush is set or it has reached burstSize.

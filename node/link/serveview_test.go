@@ -27,7 +27,8 @@ func TestOnlyASustainedSeriesOfViewEventsIsBatched(t *testing.T) {
 		r, s := completeReplica(), &countedWrites{}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go streamView(ctx, newFrames(s), r, &protocol.Hello{}, func(e *protocol.ViewEvent) *protocol.ViewEvent { return e })
+		unfiltered := func(e *protocol.ViewEvent) *protocol.ViewEvent { return e }
+		go streamView(ctx, newFrames(s), r, &protocol.Hello{}, unfiltered)
 		synctest.Wait()
 		writesFor := func(events int) int {
 			s.count.Store(0)

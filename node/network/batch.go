@@ -32,7 +32,8 @@ func (f *Follower) mayBatch(r *receivedMap, u update) bool {
 		if s == nil || len(s.Backends) <= netmap.CellSize {
 			return false
 		}
-		// The node itself forwards published ports. Ingress nodes follow a new leader before its agents have re-registered.
+		// The node itself forwards published ports. If it becomes the leader, ingress nodes get its copy
+		// before the agents have re-registered.
 		if len(s.Published) > 0 || len(s.Routes) > 0 || s.Kubernetes {
 			return false
 		}

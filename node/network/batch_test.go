@@ -13,14 +13,17 @@ func TestVoterWithoutTasksBatchesTheBackendsOfLargeServices(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		const nodes = wholeMapNodes + 1
 		for i := range nodes {
-			c.admit(fmt.Sprint(i))
-			c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true, withExtent(PartialExtent))
+			_, stop := c.joinPartial(fmt.Sprint(i))
+			stop() // the node stays in the map
+		}
+		for i := range nodes {
 			c.addTask(fmt.Sprint(i), "/web:80")
 		}
 		c.addTask("0", "/db:80")
 		c.addGroups(20000) // so that a batch lasts four seconds
 		c.admit("voter")
-		voter, disconnect := c.follow(&netmap.Map{Self: "voter"}, true, func(cfg *FollowerConfig) { cfg.RunsNoTasks = true })
+		runsNoTasks := func(cfg *FollowerConfig) { cfg.RunsNoTasks = true }
+		voter, disconnect := c.follow(&netmap.Map{Self: "voter"}, true, runsNoTasks)
 		c.settle()
 		kill := func(node int, label string) {
 			c.killTask(fmt.Sprint(node), label)

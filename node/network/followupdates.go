@@ -59,9 +59,9 @@ func (r *receivedMap) markPublished() {
 	r.deadline = nil
 }
 
-// applyUpdates applies the updates of one connection. Each update is relative to the previous one, so they are applied
-// to the received map in order, and immediately unless they are batched. Otherwise only the publishing of that map to the rest of the node can be delayed. A
-// map that is still unpublished when the connection closes is discarded.
+// applyUpdates applies the updates of one connection. Each update is relative to the previous one, so all of them are
+// applied to the received map, either immediately or in a batch. The publishing of that map to the rest of the node can
+// be delayed too. When the connection closes, a batch is published, but a map whose publishing is delayed is discarded.
 func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, mayDelayCatchUp bool) error {
 	r := receivedMap{state: awaitingFirstUpdate, mayDelayCatchUp: mayDelayCatchUp}
 	r.m, r.table = f.replica()

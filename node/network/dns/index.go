@@ -44,7 +44,8 @@ type placement struct {
 
 func (x *index) placementOf(t *mesos.Task) placement {
 	agent := t.GetAgentId().GetValue()
-	return placement{x.frameworks[t.GetFrameworkId().GetValue()], x.base.agents[agent].taskAddress(), x.base.down[agent]}
+	domain := x.frameworks[t.GetFrameworkId().GetValue()]
+	return placement{domain, x.base.agents[agent].taskAddress(), x.base.down[agent]}
 }
 
 // bucketKey returns the prefix that a task's name shares with all DNS labels derived from that name. For example, it

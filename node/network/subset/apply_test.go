@@ -55,7 +55,8 @@ func lostUrgentContent(old, next *list) bool {
 	for _, n := range next.nodes.Items() {
 		kept[n.entry.Digest()] = true
 	}
-	return slices.ContainsFunc(old.tasks.Items(), func(t *task) bool { return t.State == netmap.Ready && !kept[t.digest] }) ||
+	isLost := func(t *task) bool { return t.State == netmap.Ready && !kept[t.digest] }
+	return slices.ContainsFunc(old.tasks.Items(), isLost) ||
 		slices.ContainsFunc(old.nodes.Items(), func(n *node) bool { return !kept[n.entry.Digest()] })
 }
 

@@ -31,7 +31,7 @@ const (
 	byKey                     // a netmap.Key: the nodes and workloads that it names
 	byMachine                 // an address: the site's nodes that have it
 	siteLayout                // the number of cells of the site
-	siteNodes                 // the nodes of a cell of the site; if it is the only cell, also their large services and other tasks
+	siteNodes                 // a cell's nodes; in the site's only cell, also the large services and the other tasks
 	nodeTasks                 // a node ID: its tasks
 	allTasks                  // a workload: its tasks
 	hostPortTasks             // a workload: its tasks that accept connections to their machine's address at the site

@@ -101,7 +101,8 @@ func (s *selector) addListeners(address string) {
 		return // nothing has this address
 	}
 	owners := s.read(keyTopic(netmap.Ranges{}.AddressKey(ip))).nodes.Items()
-	for _, n := range slices.Concat(owners, s.read(topicKey{kind: byMachine, of: address, site: s.site}).nodes.Items()) {
+	machines := s.read(topicKey{kind: byMachine, of: address, site: s.site}).nodes.Items()
+	for _, n := range slices.Concat(owners, machines) {
 		s.addNodes(n)
 		for _, t := range s.read(topicKey{kind: nodeTasks, of: string(n.id)}).tasks.Items() {
 			if ip == t.Address || ip == n.Address() || ip == n.Machine {

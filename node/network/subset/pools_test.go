@@ -59,7 +59,8 @@ func TestServiceAtTheSiteHasASmallSampleUntilItIsRequested(t *testing.T) {
 	x, elsewhere := indexOf(t, m), 0
 	for i := siteSize; i < nodes; i += 10 {
 		small := decode(t, nodeID(i), mustSelect(t, x, nodeID(i)).Entries())
-		full := decode(t, nodeID(i), mustSelect(t, x, nodeID(i), netmap.NameKey(name)).Entries()).Services[name].Backends
+		requested := mustSelect(t, x, nodeID(i), netmap.NameKey(name))
+		full := decode(t, nodeID(i), requested.Entries()).Services[name].Backends
 		sites := map[string]bool{}
 		for _, b := range small.Services[name].Backends {
 			sites[m.Nodes[b.Node].Site] = true

@@ -204,7 +204,8 @@ func (s *selector) addIngress(server *workload) {
 	if len(server.Routes) == 0 {
 		return
 	}
-	if nodes := s.read(topicKey{kind: ingressNodes}).nodes.Items(); len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
+	nodes := s.read(topicKey{kind: ingressNodes}).nodes.Items()
+	if len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
 		s.addNodes(nodes...)
 	}
 }

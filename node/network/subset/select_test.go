@@ -321,7 +321,8 @@ func TestDigestCoversEveryFieldOfAScope(t *testing.T) {
 		`"host_labels":1`, `"host_domains":["a"]`, `"cells":2`, `"tasks_unknown":true`,
 	} {
 		var s netmap.Scope
-		if err := json.Unmarshal([]byte("{"+field+"}"), &s); err != nil || digestOfScope(&s) == digestOfScope(&netmap.Scope{}) {
+		err := json.Unmarshal([]byte("{"+field+"}"), &s)
+		if err != nil || digestOfScope(&s) == digestOfScope(&netmap.Scope{}) {
 			t.Errorf("%s does not change the digest (error: %v)", field, err)
 		}
 	}
@@ -374,7 +375,8 @@ func TestUpdateTurnsTheHeldPartIntoTheSelection(t *testing.T) {
 			}
 			before := new(replica.Table).WithChanges(held[i].Part().Entries())
 			got, _ := s.UpdateSince(&held[i])
-			if want := new(replica.Table).WithChanges(full.Entries()).UpdateSince(before); !reflect.DeepEqual(got, want) {
+			want := new(replica.Table).WithChanges(full.Entries()).UpdateSince(before)
+			if !reflect.DeepEqual(got, want) {
 				t.Fatalf("step %d, node %d: got %d changes, want %d", step, 5*i, len(got.Entries), len(want.Entries))
 			}
 			s.CopyTo(&held[i])

@@ -37,7 +37,8 @@ func (x *Index) applyTasks(d replica.Delta) {
 		key := replica.BackendKey(id.Service, id.Task)
 		x.deleteTask(key)
 		if b != nil {
-			x.putTask(&task{Backend: b, workload: x.editWorkload(workloadID{name: id.Service}), entry: x.table.Entry(key)})
+			w := x.editWorkload(workloadID{name: id.Service})
+			x.putTask(&task{Backend: b, workload: w, entry: x.table.Entry(key)})
 		}
 	}
 	for id, t := range d.JobTasks {

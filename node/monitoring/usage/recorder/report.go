@@ -58,7 +58,7 @@ func (s *schedule) isDue(term uint64, contended bool) bool {
 	return !time.Now().Before(s.notBefore) && (s.urgent || contentionDue || (s.changed && s.needsComplete()))
 }
 
-// needsComplete reports whether the next report must have all workloads that have changed, and not only the urgent ones.
+// needsComplete reports whether the next report must have all changed workloads, and not only the urgent ones.
 func (s *schedule) needsComplete() bool {
 	return s.since == 0 || time.Since(s.completed) >= routineInterval
 }
@@ -127,7 +127,8 @@ func (r *Recorder) upload(ctx context.Context, client feature.Client, nodes int)
 	case s.term != term: // the new leader's report is already scheduled
 	case err == nil:
 		s.since, s.sent = report.Time, time.Now()
-		s.notBefore = s.sent.Add(min(max(minUrgentInterval, time.Duration(nodes)*urgentIntervalEach), maxUrgentInterval))
+		interval := max(minUrgentInterval, time.Duration(nodes)*urgentIntervalEach)
+		s.notBefore = s.sent.Add(min(interval, maxUrgentInterval))
 		if complete {
 			s.completed = s.sent
 		}
