@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"time"
 
 	"muster/deploy/bench/leadersim"
@@ -14,6 +15,9 @@ const (
 	millionAgents   = 5000
 	millionServices = 200
 )
+
+// millionMemory is the size in bytes near which the process collects garbage more often. That lowers the rate.
+const millionMemory = 18e9
 
 func millionRow() row {
 	return row{
@@ -37,6 +41,7 @@ func growMillion(ctx context.Context, _ *machine) (outcome, error) {
 
 // millionWorkload starts each service on each agent. Its sample is the live heap in MB.
 func millionWorkload(agents int) (out workloadResult, err error) {
+	debug.SetMemoryLimit(millionMemory)
 	fleet := leadersim.Fleet{Sites: agents, Services: millionServices, Stateless: true}
 	fleet.After = func(leadersim.Cost) {
 		var stats runtime.MemStats

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/offers"
 	"muster/offers/lib/timers"
 	"muster/offers/mesos"
@@ -38,7 +40,8 @@ type agent struct {
 }
 
 type task struct {
-	info      *mesos.TaskInfo
+	id        string
+	info      []byte // the encoded TaskInfo without its command, because a million decoded ones need gigabytes
 	framework *mesos.FrameworkInfo
 	last      *mesos.TaskStatus
 	pending   []*mesos.TaskStatus // not acknowledged
@@ -105,10 +108,12 @@ func (a *agent) openLink() {
 		if !slices.ContainsFunc(r.Frameworks, isOwner) {
 			r.Frameworks = append(r.Frameworks, t.framework)
 		}
+		info := &mesos.TaskInfo{}
+		a.check(proto.Unmarshal(t.info, info))
 		r.Tasks = append(r.Tasks, &mesos.Task{
-			Name: t.info.Name, TaskId: t.info.TaskId, FrameworkId: t.framework.Id, AgentId: a.id, State: t.last.State,
-			Resources: t.info.Resources, Labels: t.info.Labels, Discovery: t.info.Discovery, Container: t.info.Container,
-			HealthCheck: t.info.HealthCheck, Statuses: []*mesos.TaskStatus{t.last},
+			Name: info.Name, TaskId: info.TaskId, FrameworkId: t.framework.Id, AgentId: a.id, State: t.last.State,
+			Resources: info.Resources, Labels: info.Labels, Discovery: info.Discovery, Container: info.Container,
+			HealthCheck: info.HealthCheck, Statuses: []*mesos.TaskStatus{t.last},
 		})
 	}
 	a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: r}})
@@ -183,7 +188,7 @@ func (a *agent) receive(m *protocol.MasterToAgent) {
 
 func (a *agent) findTask(id *mesos.TaskID) *task {
 	for _, t := range a.tasks {
-		if t.info.TaskId.GetValue() == id.GetValue() {
+		if t.id == id.GetValue() {
 			return t
 		}
 	}
@@ -191,13 +196,19 @@ func (a *agent) findTask(id *mesos.TaskID) *task {
 }
 
 func (a *agent) launch(info *mesos.TaskInfo, framework *mesos.FrameworkInfo) {
-	t, start := &task{info: info, framework: framework}, a.between(time.Second, 5*time.Second)
+	encoded, err := proto.Marshal(&mesos.TaskInfo{
+		Name: info.Name, TaskId: info.TaskId, AgentId: info.AgentId, Resources: info.Resources, Labels: info.Labels,
+		Discovery: info.Discovery, Container: info.Container, HealthCheck: info.HealthCheck,
+	})
+	a.check(err)
+	t := &task{id: info.TaskId.GetValue(), info: encoded, framework: framework}
+	start, state := a.between(time.Second, 5*time.Second), a.outcome(info)
 	a.tasks = append(a.tasks, t)
 	a.counts.launched++
 	a.setState(t, mesos.TaskState_TASK_STARTING, nil)
 	a.after(start, func() { a.setState(t, mesos.TaskState_TASK_RUNNING, nil) })
 	a.after(start+a.between(time.Second, 10*time.Second), func() {
-		if state := a.outcome(info); state.Terminal() {
+		if state.Terminal() {
 			a.setState(t, state, nil)
 		} else {
 			a.setState(t, state, new(true))
@@ -213,7 +224,7 @@ func (a *agent) setState(t *task, state mesos.TaskState, healthy *bool) {
 		a.counts.healthy--
 	}
 	t.last = &mesos.TaskStatus{
-		TaskId: t.info.TaskId, AgentId: a.id, State: &state, Healthy: healthy, Uuid: a.newUUID(),
+		TaskId: &mesos.TaskID{Value: &t.id}, AgentId: a.id, State: &state, Healthy: healthy, Uuid: a.newUUID(),
 		Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), Timestamp: new(float64(a.now.UnixMilli()) / 1e3),
 	}
 	if t.last.GetHealthy() {

@@ -186,7 +186,7 @@ func (f *fleetRun) update() int {
 func (f *fleetRun) crash(a *agent, service int) {
 	f.replaced++
 	for _, t := range a.tasks {
-		if placement.ServiceOf(t.info.TaskId.GetValue()) == serviceID(service) {
+		if placement.ServiceOf(t.id) == serviceID(service) {
 			a.setState(t, mesos.TaskState_TASK_FAILED, nil)
 		}
 	}
