@@ -26,7 +26,7 @@ type slot struct {
 type census struct {
 	slots    []*slot // slots by instance index
 	byIndex  map[int]*slot
-	idle     int // number of further slots outside a slotScope; if any is outdated, so is one in the census
+	idle     idleCounts // if one of them is outdated, so is an instance in the census
 	spare    []*Instance
 	current  []*Instance
 	outdated []*Instance // instances that run an earlier configuration
@@ -64,6 +64,7 @@ func (sv *Service) takeCensus(now time.Time) *census { return sv.censusOf(now, s
 func (sv *Service) censusOf(now time.Time, instances []*Instance) *census {
 	c := &census{byIndex: make(map[int]*slot, len(instances))}
 	extraCanaries := sv.inCanary() && sv.canariesAreExtra()
+	c.slots = make([]*slot, 0, len(instances))
 	for _, i := range instances {
 		if extraCanaries && !i.Spare && sv.isCanary(i) {
 			c.canaries = append(c.canaries, i)

@@ -189,7 +189,7 @@ func (sv *Service) settled(now time.Time) bool {
 	}
 
 	// These two checks avoid a census for each step of a large update.
-	if sv.scope.slots != nil && sv.hasOutdatedInQueue() {
+	if sc := sv.scope.slots; sc != nil && len(sc.starting)+len(sc.outdated) > 0 {
 		return false
 	}
 	instances := inScope(sv.scope, sv.placed)

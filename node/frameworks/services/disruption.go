@@ -35,7 +35,7 @@ type budget struct {
 func (sv *Service) newBudget(c *census) *budget {
 	if !sv.Active.IsGlobal() {
 		floor, covering := c.floor(sv), countInstances(sv.coversStop, c.outdated)
-		spare := c.idle + covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
+		spare := c.idle.covering + covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
 		behind := countInstances(sv.isBehind, c.outdated, c.current, c.leaving)
 		return &budget{
 			sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering, behind: behind,
@@ -214,6 +214,11 @@ func (u updater) delaysDrain(c *census, i *Instance) bool {
 // at least one.
 func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
 
+// isUnderway reports whether a current instance has yet to show whether it works.
+func (sv *Service) isUnderway(i *Instance) bool {
+	return (!i.Running() && !sv.Active.IsGlobal()) || sv.awaitsHealthCheck(i)
+}
+
 // unhealthyToKill returns how many failing instances may be killed now.
 func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	if len(c.failing) == 0 {
@@ -221,11 +226,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	}
 	n, limit := sv.Active.Instances-len(c.exited), replaceAtOnce(sv.Active.Instances)
 	underway, replaced := len(c.stopping)+c.unvisited.underway, 0
-	for _, i := range c.current {
-		if !i.Running() && !sv.Active.IsGlobal() || sv.awaitsHealthCheck(i) {
-			underway++
-		}
-	}
+	underway += countInstances(sv.isUnderway, c.current) + c.idle.instances - c.idle.covering
 	if sv.Active.IsGlobal() {
 		return max(0, limit-underway)
 	}
@@ -234,7 +235,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 			replaced++
 		}
 	}
-	missing := max(0, n-c.idle-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
+	missing := max(0, n-c.idle.instances-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
 	allowed := min(sv.newBudget(c).spare+len(c.failing), limit-underway-missing)
 	if allowed <= 0 && underway == 0 && sv.outOfCapacity(now) && (missing == 0 || len(c.failing) <= limit) {
 		allowed = 1

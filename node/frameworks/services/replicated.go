@@ -16,8 +16,9 @@ func (u updater) convergeReplicated() replicatedResult {
 	if u.inCanary() && !u.canariesAreExtra() {
 		u.chooseCanaries(u.sortedInstances(), true)
 	}
+	u.addNextOutdated()
 	c := u.censusInScope(u.now)
-	if c.idle > 0 && c.countSlots() > u.Active.Instances { // any slot may be the one to go
+	if c.idle.slots > 0 && c.countSlots() > u.Active.Instances { // any slot may be the one to go
 		u.scope = scope{}
 		c = u.takeCensus(u.now)
 	}
@@ -42,7 +43,7 @@ func (u updater) convergeReplicated() replicatedResult {
 	// While the service is steady, a status update can adjust these results without another census.
 	inTransition := len(c.outdated) + len(c.failing) + len(c.leaving) + len(c.stopping)
 	u.steady = inTransition == 0 && !u.inCanary() && c.countSlots() <= u.Active.Instances
-	u.unready = u.Active.Instances - c.idle - countInstances(u.ready, c.current) - c.countCutOff() - len(c.exited)
+	u.unready = u.Active.Instances - c.idle.covering - countInstances(u.ready, c.current) - c.countCutOff() - len(c.exited)
 
 	// Rebalancing comes last, because it makes the service unsteady again.
 	if u.Rebalancing {

@@ -118,7 +118,7 @@ func (u updater) enterScope() *globalState {
 func (sv *Service) touch(at instance.Location) {
 	sv.usage.invalidate(at.Index)
 	sv.occupancies[sv.id].invalidate(at.Index)
-	sv.scope.addIndex(at.Index)
+	sv.scope.slots.add(at.Index)
 	sv.scope.add(at.Agent)
 	for _, other := range sv.placed.AtIndex[at.Index] {
 		sv.scope.add(other.Agent)

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +13,8 @@ import (
 	"muster/node/frameworks/instance"
 	"muster/node/frameworks/placement"
 )
+
+var scopeSeeds = flag.Int("scope-seeds", 10, "number of histories that compare a slot scope with all slots")
 
 const roomyOffer = "cpus:100;mem:100000;disk:100000;ports:[31000-32000]"
 
@@ -61,9 +64,11 @@ func (w *world) randomReplicaCommand(random *rand.Rand, hosts []string) string {
 	host := hosts[random.IntN(len(hosts))]
 
 	switch n := random.IntN(200); {
+	case n < 10:
+		return report("RUNNING", 10, func(i *Instance) bool { return !i.Running() })
 	case n < 45:
 		return report("RUNNING healthy", 60, func(i *Instance) bool {
-			return !i.Running() || w.s.driver.Unconfirmed(i.Task)
+			return i.Healthy == nil || w.s.driver.Unconfirmed(i.Task)
 		})
 	case n < 80:
 		return report("KILLED", 10, func(i *Instance) bool { return i.Phase() == instance.Stopping })
@@ -93,7 +98,7 @@ func (w *world) randomReplicaCommand(random *rand.Rand, hosts []string) string {
 func randomReplicatedService(random *rand.Rand, instances int) string {
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 	strategy := pick(`1,"maximumOverCapacity":0`, `1,"maximumOverCapacity":0.1`, `0.9,"maximumOverCapacity":0`,
-		`0.95,"maximumOverCapacity":0.05`, `1,"maximumOverCapacity":1`)
+		`0.95,"maximumOverCapacity":0.05`, `0.5,"maximumOverCapacity":0.3`, `1,"maximumOverCapacity":1`)
 	return fmt.Sprintf(`run :: {"id":"/web","cmd":"x","cpus":0.01,"mem":1,"instances":%d,"killSelection":%q,`+
 		`"healthChecks":[{"protocol":"COMMAND","command":{"value":"true"}}],"constraints":[%s],`+
 		`"unreachableStrategy":{"inactiveAfterSeconds":10,"expungeAfterSeconds":30},`+
@@ -103,7 +108,7 @@ func randomReplicatedService(random *rand.Rand, instances int) string {
 
 func TestSlotScopeDecidesLikeFullReconciliation(t *testing.T) {
 	hosts := numberedHosts(8)
-	for seed := range uint64(10) {
+	for seed := range uint64(*scopeSeeds) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		unresponsive := map[string]bool{}
 		scoped, full := newWorld(t), newWorld(t)

@@ -160,8 +160,9 @@ func (u updater) proveInstances() {
 	unproven := slices.DeleteFunc(inScope(u.scope, u.placed), func(i *Instance) bool {
 		return !i.Unproven || i.Phase() != instance.Active
 	})
+	provesConfig := false
 	for _, i := range sortByIndex(unproven) {
-		if !i.Unproven || !u.ready(i) {
+		if !u.ready(i) {
 			continue
 		}
 		if !u.confirmedReady(i) { // a crash would go unnoticed, and no event announces that a node responds again
@@ -177,39 +178,47 @@ func (u updater) proveInstances() {
 		case u.isSuspected(u.now) && i.Config == u.trial.Config:
 			u.recheck = driver.Earliest(u.recheck, u.trial.traffic.suspectedUntil)
 		case u.hasStayedReady(i):
-			u.prove(i)
+			provesConfig = u.prove(i) || provesConfig
 		default:
 			u.recheck = driver.Earliest(u.recheck, i.ReadySince.Add(u.requiredReadyTime(i)))
 		}
 	}
+	if provesConfig {
+		u.proveConfig()
+	}
 }
 
-// prove records that an instance is stable. That proves its whole configuration, so that an update waits only once,
-// unless another instance has failed or each has its own data.
-func (u updater) prove(i *Instance) {
+// prove records that an instance is stable. It reports whether that proves the whole configuration, so that an update
+// waits only once. It does not if another instance has failed, or each has its own data.
+func (u updater) prove(i *Instance) bool {
 	i.Unproven = false
 	u.storeInstance(i)
 
 	t := u.openTrial()
 	if t == nil || t.Config != i.Config {
-		return
+		return false
 	}
 	t.progressed = u.now
 	if t.Attempts > 0 && t.FailedIndex == i.Index {
 		t.Attempts = 0
 		u.store()
 	}
-	if t.Failure != nil || i.Resident() {
-		return
-	}
+	return t.Failure == nil && !i.Resident()
+}
 
-	t.Observe = false
-	u.store()
-	for _, other := range u.sortedInstances() {
-		// Instances that are already being observed have little time left, and may be about to crash.
-		if other.Unproven && other.Config == t.Config && !u.ready(other) {
-			other.Unproven = false
-			u.storeInstance(other)
+// proveConfig ends the observation of the instances on trial that are not ready yet. Those that are already being
+// observed have little time left, and may be about to crash.
+func (u updater) proveConfig() {
+	t, affected := u.trial, u.scope
+	if t.Observe {
+		t.Observe = false
+		u.store()
+		affected = scope{}
+	}
+	for _, i := range inScope(affected, u.placed) {
+		if i.Unproven && i.Config == t.Config && !u.ready(i) {
+			i.Unproven = false
+			u.storeInstance(i)
 		}
 	}
 }

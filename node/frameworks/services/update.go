@@ -141,7 +141,7 @@ func (u updater) killPredecessors(c *census) (killed bool) {
 // many new slots may be created.
 func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	_, ceiling := bounds(sv.Active)
-	room := ceiling - c.idle
+	room := ceiling - c.idle.instances
 	for _, i := range c.stopping {
 		if i.Spare && !i.Resident() && (i.Config != sv.Active.VersionInfo.LastConfigChange || sv.Active.IsSingleWriter()) {
 			room-- // an outdated instance or a writer without a slot counts toward the instance limit too
