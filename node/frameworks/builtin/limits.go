@@ -70,6 +70,33 @@ func (m serviceMeter) measure(definitions ...*definition.App) limits.Usage {
 	return usage
 }
 
+// serviceUsage holds the measurements of all services. The service scheduler's goroutine owns it.
+type serviceUsage struct {
+	watch   services.DefinitionWatch
+	byLimit map[*limits.Limit]limits.Usage
+}
+
+// of returns the current usage of a limit, which the caller must not retain.
+func (u *serviceUsage) of(s *services.Scheduler, limit *limits.Limit) limits.Usage {
+	ids, reset := u.watch.Changes(s)
+	if reset {
+		u.byLimit = map[*limits.Limit]limits.Usage{}
+	}
+	for _, m := range serviceMeters {
+		if reset {
+			u.byLimit[m.limit] = limits.Usage{}
+		}
+		for _, id := range ids {
+			if a := s.App(id); a != nil {
+				u.byLimit[m.limit][id] = int64(m.count(a))
+			} else {
+				delete(u.byLimit[m.limit], id)
+			}
+		}
+	}
+	return u.byLimit[limit]
+}
+
 func (b *Schedulers) measureDefinitions() (usage limits.Usage) {
 	b.cfg.Terms.Read(func(s *registry.State) {
 		usage = services.DefinitionBytes(s)
@@ -105,7 +132,8 @@ func (b *Schedulers) checkServiceLimits(s *services.Scheduler, u services.Update
 		for id, next := range u.Services {
 			change.Growth[id] = m.measure(next)[id] - m.measure(s.App(id))[id]
 		}
-		if err := b.cfg.Limits.Check(m.limit, change, func() limits.Usage { return m.measure(s.Definitions(false)...) }); err != nil {
+		measure := func() limits.Usage { return b.serviceUsage.of(s, m.limit) }
+		if err := b.cfg.Limits.Check(m.limit, change, measure); err != nil {
 			return err
 		}
 	}

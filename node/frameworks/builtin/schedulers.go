@@ -133,6 +133,7 @@ type Schedulers struct {
 	openingPorts  portReservation
 	idleTimes     idleTimes
 	holders       holderCache
+	serviceUsage  serviceUsage
 	platforms     platformCache
 	groupVolumes  placement.GroupVolumes
 	reboots       sync.Map // the time.Time of ExpectReboot, by peer ID

@@ -126,6 +126,16 @@ func (x Index) Add(path string, claims []Claim) {
 	}
 }
 
+// Remove is the inverse of Add. It must get all claims of the path.
+func (x Index) Remove(path string, claims []Claim) {
+	for _, c := range claims {
+		x[c.key] = slices.DeleteFunc(x[c.key], func(h holder) bool { return h.path == path })
+		if len(x[c.key]) == 0 {
+			delete(x, c.key)
+		}
+	}
+}
+
 // Check returns an error if one of the claims is held outside the group. It does not name the holder.
 func (x Index) Check(rules tenant.Rules, claims []Claim) error {
 	for _, c := range claims {

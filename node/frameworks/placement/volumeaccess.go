@@ -65,6 +65,10 @@ func sharedMounts(a *definition.App) []definition.Volume {
 	return mounts
 }
 
+// SharesWithGroup reports whether a definition, which may be nil, mounts a group volume or shares a network. Only then
+// do CheckVolumeChange and CheckVolumeSharing read the other workloads of its group.
+func SharesWithGroup(a *definition.App) bool { return len(sharedMounts(a)) > 0 }
+
 // groupVolumeName strips the subdirectory from the value of groupVolume.
 func groupVolumeName(directory string) string {
 	name, _, _ := strings.Cut(path.Clean(directory), "/")
@@ -151,7 +155,7 @@ type sharedVolume struct {
 func (p Policy) CheckVolumeSharing(next, sameKind, otherKind Workloads) error {
 	owners := map[string]bool{}
 	for at, definitions := range next {
-		if slices.ContainsFunc(definitions, func(a *definition.App) bool { return len(sharedMounts(a)) > 0 }) {
+		if slices.ContainsFunc(definitions, SharesWithGroup) {
 			owners[path.Dir(at)] = true
 		}
 	}

@@ -278,6 +278,7 @@ func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 	for _, id := range d.Apps() {
 		if sv := s.services[id]; sv != nil {
 			sv.deployment = nil
+			s.notifyWatches(id)
 			s.updater(s.lastSettled, sv).removeEnded()
 		}
 	}

@@ -12,6 +12,7 @@ type namespace struct {
 	groups       map[string]Group
 	tree         idTree
 	servicePorts portUsers
+	addresses    addressUsers
 	past         []past // oldest first
 }
 

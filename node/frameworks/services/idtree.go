@@ -78,6 +78,8 @@ func (ns *namespace) addedBy(c Change) (added idTree) {
 // define sets the definition of a service. A nil definition deletes the service's definition.
 func (ns *namespace) define(sv *Service, a *definition.App) {
 	ns.servicePorts.replace(sv.id, sv.App, a)
+	ns.addresses.replace(sv.id, sv.App, a)
+	ns.notifyWatches(sv.id)
 	sv.App = a
 	ns.replicaSets.update(sv)
 	ns.indexID(sv.id)

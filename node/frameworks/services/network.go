@@ -177,11 +177,9 @@ func (ns *namespace) checkExposeConflicts(c Change) error {
 			hosts[e.Host] = hostUse{id, describeCertificate(e)}
 		}
 	}
-	for id, sv := range ns.services {
-		if _, replaced := c[id]; !replaced && sv.App != nil {
-			for _, e := range sv.App.Expose {
-				claim(sv.App.ID, e)
-			}
+	for _, a := range ns.addressRivals(c) {
+		for _, e := range a.Expose {
+			claim(a.ID, e)
 		}
 	}
 	for _, a := range changed {

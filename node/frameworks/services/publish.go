@@ -71,10 +71,8 @@ func (ns *namespace) checkPublishConflicts(c Change) error {
 			}
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(ns.services)) {
-		if _, replaced := c[id]; !replaced && ns.services[id].App != nil {
-			claim(ns.services[id].App)
-		}
+	for _, a := range ns.addressRivals(c) {
+		claim(a)
 	}
 	for _, a := range changed {
 		for i, p := range a.Publish {

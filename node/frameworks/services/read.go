@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -316,18 +317,15 @@ func (st *Status) AddRefusals(machines []placement.Machine) {
 // Definitions returns the latest definition of each service, in no particular order. With running, it adds the earlier
 // definitions that are still in effect, have instances, or would be restored by a rollback.
 func (s *Scheduler) Definitions(running bool) []*definition.App {
-	all := map[*definition.App]bool{}
-	for _, sv := range s.services {
-		all[sv.App] = true
+	all := make([]*definition.App, 0, len(s.services))
+	for id, sv := range s.services {
 		if running {
-			all[sv.Active], all[sv.rollbackTarget()] = true, true
-			for _, i := range sv.Instances {
-				all[sv.definitionOf(i)] = true
-			}
+			all = append(all, s.DefinitionsInUse(id)...)
+		} else if sv.App != nil {
+			all = append(all, sv.App)
 		}
 	}
-	delete(all, nil)
-	return slices.Collect(maps.Keys(all))
+	return all
 }
 
 // Workloads returns the definitions that run or that a rollback would restore.
@@ -335,6 +333,27 @@ func (s *Scheduler) Workloads() placement.Workloads {
 	all := placement.Workloads{}
 	for _, a := range s.Definitions(true) {
 		all[a.ID] = append(all[a.ID], a)
+	}
+	return all
+}
+
+// WorkloadsAround is like Workloads, but may omit the services that cannot share a volume or network with a change.
+func (s *Scheduler) WorkloadsAround(c Change) placement.Workloads {
+	all := placement.Workloads{}
+	groups := map[string]bool{}
+	for id, next := range c {
+		all[id] = s.DefinitionsInUse(id)
+		if placement.SharesWithGroup(next) {
+			groups[path.Dir(id)] = true
+		}
+	}
+	if len(groups) == 0 {
+		return all
+	}
+	for id := range s.services { // the tree of IDs lacks the services that are being deleted
+		if groups[path.Dir(id)] {
+			all[id] = s.DefinitionsInUse(id)
+		}
 	}
 	return all
 }

@@ -48,7 +48,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 	st.driver.ObserveRecords(policy.ObserveRecord)
 	s := &Scheduler{state: st, dirtyDeployments: map[*Deployment]bool{}}
 	s.parts = parts{
-		namespace{state: st, groups: map[string]Group{}},
+		namespace{state: st, groups: map[string]Group{}, addresses: addressUsers{}},
 		images{state: st, advancePulls: map[string]map[string]*advancePull{}},
 		quotas{state: st},
 		recoverer{state: st, images: &s.images},
@@ -174,6 +174,7 @@ func (s *Scheduler) settle(now time.Time) {
 		// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
 		s.changed = map[string]bool{}
 		for _, id := range ids {
+			s.notifyWatches(id)
 			if sv := s.services[id]; sv != nil {
 				u := s.updater(now, sv)
 				u.converge()

@@ -18,6 +18,7 @@ type state struct {
 	policy      placement.Policy
 	timers      timers.Queue
 	events      []Event
+	watches     []*DefinitionWatch
 	lastSettled time.Time
 	tookOver    time.Time // when this scheduler took over running instances, if it did
 

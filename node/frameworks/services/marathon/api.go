@@ -73,6 +73,7 @@ type API struct {
 	info   Config
 	events *stream
 	nodes  machines
+	claims claimIndex
 }
 
 // New returns the Marathon API for the scheduler of the given runner.

@@ -103,7 +103,7 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 	}
 
 	var denied []error
-	policy, taken := s.Policy(), sync.OnceValue(func() claims.Index { return indexClaims(s) })
+	policy, taken := s.Policy(), sync.OnceValue(func() claims.Index { return a.claims.update(s) })
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		old, next, role := s.App(id), u.Services[id], ""
 		if err := checkID(g, "all services that the request changes", g.Covers(id)); err != nil {
@@ -137,13 +137,30 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 	return nil
 }
 
-// indexClaims returns the names and ports of all services, and of the versions that a rollback would restore.
-func indexClaims(s *services.Scheduler) claims.Index {
-	index := claims.Index{}
-	for _, a := range s.Definitions(true) {
-		index.Add(a.ID, claims.OfService(a))
+// claimIndex holds the names and ports of all services, and of the versions that a rollback would restore. The
+// scheduler's goroutine owns it.
+type claimIndex struct {
+	watch     services.DefinitionWatch
+	index     claims.Index
+	byService map[string][]claims.Claim
+}
+
+// update returns the current index.
+func (x *claimIndex) update(s *services.Scheduler) claims.Index {
+	ids, reset := x.watch.Changes(s)
+	if reset {
+		x.index = claims.Index{}
+		x.byService = map[string][]claims.Claim{}
 	}
-	return index
+	for _, id := range ids {
+		x.index.Remove(id, x.byService[id])
+		delete(x.byService, id)
+		for _, a := range s.DefinitionsInUse(id) {
+			x.byService[id] = append(x.byService[id], claims.OfService(a)...)
+		}
+		x.index.Add(id, x.byService[id])
+	}
+	return x.index
 }
 
 // parseService parses an app or pod. The service of a restricted tenant gets the bridge network by default. Port

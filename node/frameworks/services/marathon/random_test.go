@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -84,7 +85,7 @@ func FuzzRequestSequences(f *testing.F) {
 				for _, d := range s.Deployments() {
 					g.deployments = append(g.deployments, d.ID)
 				}
-				return checkDefinitions(s, now)
+				return errors.Join(checkDefinitions(s, now), checkClaims(api, s))
 			})
 			call, body := g.request()
 			t.Log(call, body)

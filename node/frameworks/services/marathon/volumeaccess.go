@@ -28,7 +28,7 @@ func (a *API) confineMounts(r *http.Request, s *services.Scheduler, u services.U
 	if group == "" {
 		return checkVolumeSharing(s, u, jobs)
 	}
-	all := s.Workloads().With(jobs)
+	all := s.WorkloadsAround(u.Services).With(jobs)
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		old, next := s.App(id), u.Services[id]
 		if old != nil && next != nil && old.WithCount(next.Instances).Equal(next) {
@@ -50,7 +50,7 @@ func checkVolumeSharing(s *services.Scheduler, u services.Update, jobs placement
 	for id, definition := range u.Services {
 		next[id] = append(next[id], definition)
 	}
-	if err := s.Policy().CheckVolumeSharing(next, s.Workloads(), jobs); err != nil {
+	if err := s.Policy().CheckVolumeSharing(next, s.WorkloadsAround(u.Services), jobs); err != nil {
 		return refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
 	return nil
@@ -67,7 +67,7 @@ func (a *API) confineVolumes(r *http.Request, s *services.Scheduler, id string) 
 			return refuse(http.StatusForbidden, "%v", err)
 		}
 	}
-	for _, definition := range s.Workloads()[id] {
+	for _, definition := range s.DefinitionsInUse(id) {
 		if err := s.Policy().CheckTasksConfined(group, id, definition); err != nil {
 			return refuse(http.StatusForbidden, "%s exceeds the group's policy, so ask an admin: %v", id, err)
 		}
