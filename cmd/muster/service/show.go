@@ -21,7 +21,11 @@ import (
 func listCommand() *cobra.Command {
 	c := cli.ServiceCommand("list", "List services", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var all struct{ Apps []*marathon.App }
-		if err := nodes.GetJSON(c.Context(), "/v2/apps"+serviceclient.WithPods+"&embed=apps.failures&embed=apps.assessment", &all); err != nil {
+		path := "/v2/apps" + serviceclient.WithPods + "&embed=apps.assessment"
+		if output.WantsJSON(c) { // the table needs no tasks
+			path += "&embed=apps.failures"
+		}
+		if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
 			return err
 		}
 		return output.Show(c, all.Apps, func(out *output.Printer) {

@@ -25,6 +25,32 @@ const (
 	hintDelay      = 30 * time.Second       // delay before explaining that a failing node holds a deployment
 )
 
+// A response with thousands of items costs the leader more than the deployment does, so the next request waits longer.
+const (
+	pausePerItem = time.Millisecond
+	maxPause     = 30 * time.Second
+)
+
+func pauseAfter(items int) time.Duration { return min(time.Duration(items)*pausePerItem, maxPause) }
+
+func countTasks(apps appsByID) (n int) {
+	for _, a := range apps {
+		if a != nil && a.Tasks != nil {
+			n += len(*a.Tasks)
+		}
+	}
+	return n
+}
+
+func countActions(list []marathon.Deployment) (n int) {
+	for _, d := range list {
+		for _, a := range d.CurrentActions {
+			n += 1 + len(a.Readiness)
+		}
+	}
+	return n
+}
+
 // volatileText matches the parts of a message that differ between containers. Ignoring these parts lets the command
 // print a recurring message only once.
 var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
@@ -34,17 +60,18 @@ func NormalizeStatus(status string) string { return volatileText.ReplaceAllStrin
 
 // follower holds the state of waiting for one deployment.
 type follower struct {
-	cmd                 *cobra.Command
-	nodes               *client.Client
-	change              Deployment
-	last                marathon.Deployment // as it was last listed
-	began, lastProgress time.Time
-	printed             map[string]string // the last line, by service ID
-	causes              map[string]string // why each service was not stable when it was last read
-	canaries            canaryWatch
-	hinted              bool
-	warnings            *nodewarnings.Printer
-	uncheckedApps       appsByID // as last read, until printNodeWarnings has seen them
+	cmd                     *cobra.Command
+	nodes                   *client.Client
+	change                  Deployment
+	last                    marathon.Deployment // as it was last listed
+	began                   time.Time
+	nextCheck, nextProgress time.Time         // no request of that kind is sent earlier
+	printed                 map[string]string // the last line, by service ID
+	causes                  map[string]string // why each service was not stable when it was last read
+	canaries                canaryWatch
+	hinted                  bool
+	warnings                *nodewarnings.Printer
+	uncheckedApps           appsByID // as last read, until printNodeWarnings has seen them
 }
 
 // Follow prints the progress of a deployment until it is done.
@@ -71,6 +98,9 @@ func NoteContinues(c *cobra.Command, err error, work string) error {
 
 // check reads the deployment once. If done is true, the error is the deployment's result. Otherwise it is a request's.
 func (f *follower) check() (done bool, err error) {
+	if time.Now().Before(f.nextCheck) {
+		return false, nil
+	}
 	// A node's problem may be why a deployment is slow. The request replaces this check's, to stay within the rate.
 	if time.Since(f.began) > reasonDelay && f.printNodeWarnings() {
 		return false, nil
@@ -79,6 +109,7 @@ func (f *follower) check() (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	f.nextCheck = time.Now().Add(pauseAfter(countActions(list)) - checkInterval)
 	at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == f.change.DeploymentID })
 	if at < 0 {
 		if at, err = f.findSuccessor(list); err != nil {
@@ -95,7 +126,7 @@ func (f *follower) check() (done bool, err error) {
 			f.last.UndoError)
 	case at < 0, f.change.Deleted != nil && !stillDeletes(f.last):
 		return f.finish()
-	case time.Since(f.lastProgress) < statusInterval:
+	case time.Now().Before(f.nextProgress):
 		return false, nil
 	}
 	apps, err := f.reportProgress()
@@ -208,7 +239,7 @@ func (f *follower) reportProgress() (appsByID, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.lastProgress = time.Now()
+	f.nextProgress = time.Now().Add(max(statusInterval, pauseAfter(countTasks(apps))))
 	f.printProgress(apps)
 	f.uncheckedApps = apps
 	f.noteFailingNode(apps)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,5 +35,14 @@ func TestLongWaitNamesTheFailingNodeOnce(t *testing.T) {
 	f.noteFailingNode(apps)
 	if f.noteFailingNode(apps); strings.Count(out.String(), "/a is failing on n4") != 1 {
 		t.Errorf("got %q", out)
+	}
+}
+
+func TestPauseGrowsWithTheResponse(t *testing.T) {
+	for tasks, want := range map[int]time.Duration{5: 5 * time.Millisecond, 5000: 5 * time.Second, 100_000: maxPause} {
+		apps := appsByID{"/web": {Tasks: new(make([]marathon.Task, tasks))}, "/gone": nil}
+		if got := pauseAfter(countTasks(apps)); got != want {
+			t.Errorf("the pause after %d tasks is %v, want %v", tasks, got, want)
+		}
 	}
 }

@@ -26,7 +26,7 @@ type NodeFault struct {
 func (s *Scheduler) NodeFaults(now time.Time, id string) (out []NodeFault) {
 	sv := s.services[id]
 	obstacles := sv.launchObstacles(now)
-	for _, i := range sv.Instances {
+	for i := range sv.instancesByAgent {
 		if i.Spare || i.Agent == "" || i.Vacant() && sv.global == nil || sv.exited(i) && !i.Exit.Failed ||
 			sv.vanished(i) {
 			continue
@@ -57,6 +57,17 @@ func (s *Scheduler) NodeFaults(now time.Time, id string) (out []NodeFault) {
 	}
 	slices.SortFunc(out, func(a, b NodeFault) int { return cmp.Compare(a.Agent, b.Agent) })
 	return out
+}
+
+// instancesByAgent yields the instances in the order of their agents' IDs.
+func (sv *Service) instancesByAgent(yield func(*Instance) bool) {
+	for _, agent := range slices.Sorted(maps.Keys(sv.placed.OnAgent)) {
+		for _, i := range sv.placed.OnAgent[agent] {
+			if !yield(i) {
+				return
+			}
+		}
+	}
 }
 
 // RolloutProblem returns why the update of an existing service cannot continue, or "".

@@ -102,45 +102,51 @@ func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status 
 
 // Service returns a service's status and summary, and whether it exists.
 func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
-	sv := s.services[id]
-	if sv == nil || !sv.isService() {
+	st, exists := s.Status(now, id)
+	if !exists {
 		return Status{}, Summary{}, false
 	}
+	return st, s.Summary(now, id), true
+}
+
+// Status is like Service without the summary.
+func (s *Scheduler) Status(now time.Time, id string) (Status, bool) {
+	sv := s.services[id]
+	if sv == nil || !sv.isService() {
+		return Status{}, false
+	}
 	s.agentTable.ResetLiveness()
-	return sv.status(now), sv.summary(now), true
+	return sv.status(now), true
 }
 
 func (sv *Service) status(now time.Time) Status {
 	out := Status{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), WaitingSince: sv.since,
-		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
-		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(), Images: sv.pinsOf(sv.App),
+		ModeStatus: sv.modeStatus(now),
+		Pulling:    sv.describePulls(), PullFailures: sv.pullFailures(), Images: sv.pinsOf(sv.App),
 		PulledTags: sv.pulledTags(now), MovedTags: sv.movedTags(),
 	}
+	shown := make([]*Instance, 0, len(sv.Instances))
 	for _, i := range sv.Instances {
-		if i.Dormant {
-			if i.Resident() {
-				out.Suspended = append(out.Suspended, *i)
-			}
-			continue
+		if i.Dormant && i.Resident() {
+			out.Suspended = append(out.Suspended, *i)
+		} else if !i.Dormant && !sv.isReplacedOriginal(i) {
+			shown = append(shown, i)
 		}
-		if sv.isReplacedOriginal(i) {
-			continue
+	}
+	slices.SortFunc(shown, compareStaged)
+	out.Instances = make([]Instance, len(shown))
+	unpinned := map[string]bool{} // by configuration
+	for n, i := range shown {
+		if _, known := unpinned[i.Config]; !known {
+			unpinned[i.Config] = len(out.Images) > 0 && sv.runsByOldTag(i)
 		}
-		shown := *i
-		if len(out.Images) > 0 && i.Config != sv.App.VersionInfo.LastConfigChange {
-			if a := sv.definitionOf(i); a != nil && len(sv.pinsOf(a).Resolved()) == 0 && len(pinnableTags(a)) > 0 {
-				shown.Unpinned = true
-			}
-		}
-		out.Instances = append(out.Instances, shown)
+		out.Instances[n] = *i
+		out.Instances[n].Unpinned = i.Unpinned || unpinned[i.Config]
 		if sv.passesChecks(i) {
 			out.Ready++
 		}
 	}
-	slices.SortFunc(out.Instances, func(a, b Instance) int {
-		return cmp.Or(a.Staged.Compare(b.Staged), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Task, b.Task))
-	})
 	slices.SortFunc(out.Suspended, func(a, b Instance) int { return cmp.Compare(a.Index, b.Index) })
 	if sv.global != nil {
 		out.Skipped = sv.skippedHosts()
@@ -156,6 +162,22 @@ func (sv *Service) status(now time.Time) Status {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host))
 	})
 	return out
+}
+
+func compareStaged(a, b *Instance) int {
+	if order := cmp.Or(a.Staged.Compare(b.Staged), cmp.Compare(a.Index, b.Index)); order != 0 {
+		return order
+	}
+	return cmp.Compare(a.Task, b.Task)
+}
+
+// runsByOldTag reports whether an instance has an earlier configuration whose image tags were not resolved.
+func (sv *Service) runsByOldTag(i *Instance) bool {
+	if i.Config == sv.App.VersionInfo.LastConfigChange {
+		return false
+	}
+	a := sv.definitionOf(i)
+	return a != nil && len(sv.pinsOf(a).Resolved()) == 0 && len(pinnableTags(a)) > 0
 }
 
 // Deployments returns the running deployments, oldest first.
@@ -235,7 +257,7 @@ func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	}
 }
 
-// Summary returns the summary of a service that Services or Service has just returned.
+// Summary returns the summary of a service that Services or Status has just returned.
 func (s *Scheduler) Summary(now time.Time, id string) Summary { return s.services[id].summary(now) }
 
 func (sv *Service) summary(now time.Time) Summary {
@@ -265,14 +287,14 @@ func (sv *Service) summary(now time.Time) Summary {
 		if i.Backoff.Until.After(out.Retry) {
 			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay
 		}
-		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i) &&
-			sv.agentTable.Responds(i.Agent)
 		if i.Phase() == instance.Dormant || sv.isReplacedOriginal(i) {
 			continue
 		}
-		if sv.vanished(i) {
+		responds := sv.agentTable.Responds(i.Agent)
+		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, responds && sv.passesChecks(i)
+		if !responds && sv.vanished(i) {
 			out.Vanished++
-		} else if !sv.agentTable.Responds(i.Agent) && !sv.agentTable.IsTemporary(i.Agent) {
+		} else if !responds && !sv.agentTable.IsTemporary(i.Agent) {
 			out.Unresponsive++
 			out.UnresponsiveHost = min(cmp.Or(out.UnresponsiveHost, i.Host), i.Host)
 		}

@@ -103,10 +103,17 @@ func (sv *Service) verdict(now time.Time, obstacle *placement.Obstacle) *Verdict
 		return &Verdict{State: VerdictStable}
 	}
 
-	instances := slices.DeleteFunc(sv.sortedInstances(), func(i *Instance) bool {
-		excused := i.CutOff() || sv.wasBroken(i.Agent) || sv.rolloutSkips(i.Agent)
-		return i.Config != t.Config || i.Phase() != instance.Active || excused
-	})
+	var instances []*Instance
+	for _, i := range sv.Instances {
+		hasResult := i.Running() || i.Healthy != nil
+		if i.Config != t.Config || i.Phase() != instance.Active || !hasResult || sv.stable(i) {
+			continue
+		}
+		if !i.CutOff() && !sv.wasBroken(i.Agent) && !sv.rolloutSkips(i.Agent) {
+			instances = append(instances, i)
+		}
+	}
+	sortByIndex(instances)
 	v := &Verdict{State: VerdictPending}
 	if failure := sv.findFailure(now, instances, obstacle); failure != nil {
 		v = failure
@@ -119,7 +126,8 @@ func (sv *Service) verdict(now time.Time, obstacle *placement.Obstacle) *Verdict
 	return v
 }
 
-// findFailure returns why an open trial has failed, or nil. instances are those on trial.
+// findFailure returns why an open trial has failed, or nil. instances are those on trial that have started, and are
+// not stable.
 func (sv *Service) findFailure(now time.Time, instances []*Instance, obstacle *placement.Obstacle) *Verdict {
 	if r := sv.trial.Rejection; r != nil {
 		return &Verdict{Kind: FailureErrors, Cause: r.Cause, Task: r.Task}
@@ -193,7 +201,15 @@ func (sv *Service) awaitsOnlyOffers() bool {
 		starting := i.Phase() == instance.Active && i.Config == sv.trial.Config && !sv.stable(i)
 		return !i.CutOff() && (starting || i.Phase() == instance.Stopping)
 	}
-	return !sv.since.IsZero() && !slices.ContainsFunc(inScope(scope{}, sv.placed), inTransition)
+	if sv.since.IsZero() {
+		return false
+	}
+	for _, i := range sv.Instances {
+		if inTransition(i) {
+			return false
+		}
+	}
+	return true
 }
 
 // placementDeadline returns how long a deployment may wait for offers. Nodes and data take longer to arrive.

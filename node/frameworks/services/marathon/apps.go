@@ -154,7 +154,7 @@ func (a *API) status(r *http.Request, id string) (list []serviceFacts, err error
 			return unknown(id)
 		}
 		for _, id := range ids {
-			if st, _, _ := s.Service(now, id); visible(st.App) {
+			if st, _ := s.Status(now, id); visible(st.App) {
 				list = append(list, factsOf(s, now, st, e))
 			}
 		}

@@ -112,7 +112,8 @@ func (a *API) assessedViews(r *http.Request, list []serviceFacts, e embeds) []Ap
 	views, away := make([]App, len(list)), a.unresponsive()
 	for n, f := range list {
 		f.App = a.shown(r, f.App)
-		if views[n] = viewOf(f.Status, e); e.assessment {
+		views[n] = viewOf(f.Status, e)
+		if e.assessment {
 			views[n].Assessment = f.assess(machines, holders, away)
 		}
 	}

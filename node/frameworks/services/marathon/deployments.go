@@ -101,7 +101,7 @@ func (a *API) deployments(w http.ResponseWriter, r *http.Request) error {
 			v.RollbackVersions = s.RollbackVersions(d)
 			for n, action := range v.CurrentActions {
 				if def := s.App(action.App); def != nil && len(def.ReadinessChecks) > 0 {
-					st, _, _ := s.Service(now, action.App)
+					st, _ := s.Status(now, action.App)
 					v.CurrentActions[n].Readiness = readinessOf(st)
 				}
 			}

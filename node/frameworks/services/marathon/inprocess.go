@@ -31,7 +31,7 @@ type Snapshot struct{ facts []serviceFacts }
 // TakeSnapshot must run on the scheduler's goroutine. It omits the IDs that are not those of services.
 func TakeSnapshot(s *services.Scheduler, now time.Time, ids []string) (out Snapshot) {
 	for _, id := range ids {
-		if st, _, exists := s.Service(now, id); exists {
+		if st, exists := s.Status(now, id); exists {
 			out.facts = append(out.facts, factsOf(s, now, st, embeds{assessment: true}))
 		}
 	}

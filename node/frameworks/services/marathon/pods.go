@@ -45,7 +45,7 @@ func (a *API) podsOf(r *http.Request, id string) (list []services.Status, err er
 			list = s.Services(now, func(id string) bool { return isPod(s.App(id)) && a.grant(r).Covers(id) })
 			return nil
 		}
-		st, _, _ := s.Service(now, id)
+		st, _ := s.Status(now, id)
 		if !isPod(st.App) || !a.grant(r).Covers(id) {
 			return unknownPod(id)
 		}

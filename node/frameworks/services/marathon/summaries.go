@@ -111,7 +111,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 
 		Missing []NodeAssessment `json:"missing,omitempty"` // the first nodes that should have an instance, and have none
 	}
-	var published []PublishedAddress
+	var facts serviceFacts
 	machines := a.machines(r.Context())
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		st, about, ok := s.Service(now, r.URL.Query().Get("id"))
@@ -119,18 +119,20 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 			return unknown(r.URL.Query().Get("id"))
 		}
 		answer.summary = summaryOf(s, assess(now, about), machines, a.holders(r))
-		answer.App = viewOf(st, embeds{failure: true})
-		answer.App.App = a.shown(r, st.App)
-		published = publishedAddresses(st.App, tasksOf(st))
-		for _, n := range (serviceFacts{Status: st, faults: s.NodeFaults(now, st.App.ID)}).nodes(tasksOf(st)) {
-			if n.Missing && len(answer.Missing) < maxMissing {
-				answer.Missing = append(answer.Missing, n)
-			}
-		}
+		facts = serviceFacts{Status: st, faults: s.NodeFaults(now, st.App.ID)}
 		answer.MayChange = a.authorizeUpdate(r, s, updateOf(st.App.ID, st.App)) == nil
 		return nil
 	}); err != nil {
 		return err
+	}
+
+	answer.App = viewOf(facts.Status, embeds{failure: true})
+	answer.App.App = a.shown(r, facts.App)
+	tasks := tasksOf(facts.Status)
+	for _, n := range facts.nodes(tasks) {
+		if n.Missing && len(answer.Missing) < maxMissing {
+			answer.Missing = append(answer.Missing, n)
+		}
 	}
 	if a.info.Addresses != nil {
 		answer.Addresses = a.info.Addresses(answer.ID)
@@ -138,7 +140,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 	if answer.Addresses.Clients == "" && answer.App.AllowAll {
 		answer.Addresses.Clients = "everyone"
 	}
-	answer.Addresses.Published = published
+	answer.Addresses.Published = publishedAddresses(facts.App, tasks)
 	answer.Addresses.NodePorts = NodePorts(answer.App.App)
 	return write(w, http.StatusOK, answer)
 }
@@ -169,7 +171,7 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 	numbers, away := map[string]int{}, a.unresponsive()
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		var ok bool
-		if st, _, ok = s.Service(now, q.Get("service")); !ok {
+		if st, ok = s.Status(now, q.Get("service")); !ok {
 			return unknown(q.Get("service"))
 		}
 		for _, v := range s.History(st.App.ID) {

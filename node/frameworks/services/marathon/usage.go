@@ -66,7 +66,7 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 	var st services.Status
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		var exists bool
-		if st, _, exists = s.Service(now, id); !exists {
+		if st, exists = s.Status(now, id); !exists {
 			return unknown(id)
 		}
 		return nil

@@ -235,7 +235,8 @@ func addressesOf(ips []string) []Address {
 func tasksOf(st services.Status) []Task {
 	out := make([]Task, 0, len(st.Instances))
 	ports, now := services.ServicePorts(st.App), time.Now()
-	for _, i := range st.Instances {
+	for n := range st.Instances {
+		i := &st.Instances[n]
 		t := Task{
 			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports,
 			SlaveID: i.Agent, State: i.State, StagedAt: definition.Timestamp(i.Staged), Version: i.Version,
@@ -265,7 +266,7 @@ func tasksOf(st services.Status) []Task {
 		} else if !i.Started.IsZero() {
 			t.StartedAt = definition.Timestamp(i.Started)
 		}
-		t.Health = healthOf(st.App, &i, now)
+		t.Health = healthOf(st.App, i, now)
 		if a := st.App; a != nil && len(a.ReadinessChecks) > 0 && i.Config == a.VersionInfo.LastConfigChange {
 			t.unready = i.Running() && !i.Ready
 		}
