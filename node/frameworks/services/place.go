@@ -109,15 +109,20 @@ func (p placer) place(maxRefusals int) error {
 			return err
 		}
 	}
-	if len(empty)+p.missing+len(occupied) == 0 {
-		return nil
-	}
-	return p.fillSlots(p.request(p.Active, maxRefusals, false), func() []*slot {
-		for _, index := range p.unusedIndexes(p.missing) {
-			empty = append(empty, &slot{index: index})
+
+	returning := slices.Concat(p.takeReturning(&empty), p.takeReturning(&occupied))
+	if len(empty)+p.missing+len(occupied) > 0 {
+		err := p.fillSlots(p.request(p.Active, maxRefusals, false), func() []*slot {
+			for _, index := range p.unusedIndexes(p.missing) {
+				empty = append(empty, &slot{index: index})
+			}
+			return slices.Concat(empty, occupied)
+		})
+		if err != nil {
+			return err
 		}
-		return slices.Concat(empty, occupied)
-	})
+	}
+	return p.fillUpToShare(returning, maxRefusals)
 }
 
 // fillSlots starts a task in each slot until no offer is suitable. It lists the slots only if necessary.

@@ -161,7 +161,9 @@ func (s *Scheduler) settle(now time.Time) {
 	}
 	if s.lastSettled.IsZero() && len(s.tasks) > 0 {
 		s.tookOver = now
+		s.recordFormerNodes()
 	}
+	s.expireFormerNodes(now)
 	s.lastSettled = now
 	s.storage.Begin(now)
 	s.agentTable.ResetLiveness()

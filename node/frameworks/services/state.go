@@ -22,6 +22,8 @@ type state struct {
 	lastSettled time.Time
 	tookOver    time.Time // when this scheduler took over running instances, if it did
 
+	formerNodes map[string]map[string]int // by service and agent ID; see recordFormerNodes
+
 	services map[string]*Service  // by ID
 	tasks    map[string]*Instance // by Instance.Task
 	members  map[string]*Instance // pods' instances, by the task IDs of their containers

@@ -101,6 +101,12 @@ func (w *world) expect(s step) {
 		got = len(slices.CompactFunc(slices.Clone(w.byOwner[owner]), sameTime))
 	case "processes":
 		got = len(w.processesOf(owner))
+	case "most-on-a-node":
+		onNode := map[*node]int{}
+		for _, p := range w.processesOf(owner) {
+			onNode[p.node]++
+			got = max(got, onNode[p.node])
+		}
 	case "deployments":
 		got = len(w.scheduler().Deployments())
 	case "moved":
