@@ -62,9 +62,14 @@ func (sv *Service) takeCensus(now time.Time) *census { return sv.censusOf(now, s
 
 // censusOf is takeCensus for some instances, which are sorted by index.
 func (sv *Service) censusOf(now time.Time, instances []*Instance) *census {
-	c := &census{byIndex: make(map[int]*slot, len(instances))}
+	indexes := 0
+	for n, i := range instances {
+		if n == 0 || i.Index != instances[n-1].Index {
+			indexes++
+		}
+	}
+	c := &census{byIndex: make(map[int]*slot, indexes), slots: make([]*slot, 0, indexes)}
 	extraCanaries := sv.inCanary() && sv.canariesAreExtra()
-	c.slots = make([]*slot, 0, len(instances))
 	for _, i := range instances {
 		if extraCanaries && !i.Spare && sv.isCanary(i) {
 			c.canaries = append(c.canaries, i)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/agents"
+	"muster/node/frameworks/instance"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/storage"
 )
@@ -188,12 +189,16 @@ func (sv *Service) settled(now time.Time) bool {
 		sv.scope = scope{}
 	}
 
-	// These two checks avoid a census for each step of a large update.
+	// These checks avoid a census for each step of a large update.
 	if sc := sv.scope.slots; sc != nil && len(sc.starting)+len(sc.outdated) > 0 {
 		return false
 	}
 	instances := inScope(sv.scope, sv.placed)
 	if len(instances)-countInstances(sv.stableOrExited, instances) > len(sv.Instances)-sv.Active.Instances {
+		return false
+	}
+	isStopping := func(i *Instance) bool { return i.Phase() == instance.Stopping && !sv.isCanary(i) }
+	if slices.ContainsFunc(instances, isStopping) {
 		return false
 	}
 

@@ -14,7 +14,10 @@ func (u updater) expire() {
 		u.BackoffUntil = latest
 	}
 
-	for _, i := range u.instancesInScope() {
+	hasNoTimeout := func(i *Instance) bool {
+		return i.Unreachable.IsZero() && !i.WasInactive && !i.Spare && !u.isKillOverdue(i)
+	}
+	for _, i := range sortByIndex(slices.DeleteFunc(inScope(u.scope, u.placed), hasNoTimeout)) {
 		if i.Unreachable.After(u.now) {
 			i.Unreachable = u.now
 		}
@@ -28,7 +31,6 @@ func (u updater) expire() {
 // expireInstance handles the timeouts of an instance that has a task.
 func (u updater) expireInstance(i *Instance) {
 	stopping := i.Phase() == instance.Stopping
-	killOverdue := i.Killed.After(u.now) || !u.now.Before(i.Killed.Add(driver.RetryInterval))
 
 	switch {
 	case stopping && !i.Unreachable.IsZero() && !u.awaitsWriter(i):
@@ -39,9 +41,17 @@ func (u updater) expireInstance(i *Instance) {
 		u.keepIndex(i, false)
 	case !stopping && i.Spare:
 		u.kill(u.now, i)
-	case stopping && killOverdue:
+	case u.isKillOverdue(i):
 		u.kill(u.now, i)
 	}
+}
+
+// isKillOverdue reports whether the request to kill an instance must be repeated.
+func (u updater) isKillOverdue(i *Instance) bool {
+	if i.Phase() != instance.Stopping {
+		return false
+	}
+	return i.Killed.After(u.now) || !u.now.Before(i.Killed.Add(driver.RetryInterval))
 }
 
 // mayExpunge reports whether an instance has been unreachable long enough to be forgotten. One that has no ready
