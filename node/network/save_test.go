@@ -1,15 +1,19 @@
 package network
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
 	"muster/isolate/isolatetest"
+	"muster/isolate/lib/durable"
 	"muster/node/netmap"
 )
 
@@ -94,5 +98,17 @@ func TestDeleteStateDeletesTheSubstitute(t *testing.T) {
 	}
 	if _, err := os.Stat(substitute); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s remains: %v", substitute, err)
+	}
+}
+
+func TestStreamedMapFileHasTheSameBytesAndAValidChecksum(t *testing.T) {
+	dir, m := t.TempDir(), newFleet(t, 30).builder.Map()
+	want, err := json.Marshal(m)
+	if err := errors.Join(err, save(dir, m)); err != nil {
+		t.Fatal(err)
+	}
+	got, err := durable.ReadVerified(filepath.Join(dir, netmap.File))
+	if err != nil || !bytes.Equal(got, want) {
+		t.Errorf("got %d bytes and the error %v, want the %d bytes of json.Marshal", len(got), err, len(want))
 	}
 }
