@@ -6,9 +6,14 @@ import (
 )
 
 const (
-	// maxUnconfirmed limits the launched tasks that have had no status update. A workload that has none of them may use
+	// The window limits the launched tasks that have had no status update. A workload that has none of them may use
 	// reservedLaunches more, so that a restart does not wait for a rollout.
-	maxUnconfirmed, reservedLaunches = 128, 64
+	baseUnconfirmed, reservedLaunches = 128, 64
+
+	// While calls are waiting, a launch that is confirmed within promptWithin raises the limit by one, and a slower one
+	// takes that back. The queues on a launch's path therefore stay short, and a restart passes through them quickly.
+	maxUnconfirmed = 2048
+	promptWithin   = 500 * time.Millisecond
 
 	// Slow agents lower that limit, or expiring launches would keep them overloaded. A launch that is not confirmed
 	// within lateAfter takes latePenalty from it, and any other adds one. So it shrinks if over a fifth are late.
@@ -53,7 +58,7 @@ func (c counts) add(key string, n int) {
 func newLaunchWindow() launchWindow {
 	return launchWindow{
 		waiting: map[string][]*pendingCall{}, charges: map[string]*charge{}, byWorkload: counts{}, byLane: counts{},
-		limit: maxUnconfirmed,
+		limit: baseUnconfirmed,
 	}
 }
 
@@ -66,19 +71,23 @@ func (w *launchWindow) enqueue(workload string, p *pendingCall) {
 
 // advance passes waiting calls to admit until the window is full, and charges the calls that admit returns. It returns
 // when the next charge expires, or zero if no call is waiting.
-func (w *launchWindow) advance(now time.Time, admit func(*pendingCall) []*pendingCall) time.Time {
+//
+// While isBusy reports that admitted calls would only queue for permits, the window has at most its base size.
+func (w *launchWindow) advance(now time.Time, isBusy func() bool, admit func(*pendingCall) []*pendingCall) time.Time {
 	for len(w.byAge) > 0 && now.Sub(w.byAge[0].sent) >= confirmTimeout {
 		w.confirm(now, w.byAge[0].key)
 		w.byAge = w.byAge[1:]
 	}
-	for w.total < maxUnconfirmed+reservedLaunches {
-		i := slices.IndexFunc(w.turns, func(name string) bool { return w.total < w.limit || w.byWorkload[name] == 0 })
+	for w.total < max(w.limit, baseUnconfirmed)+reservedLaunches {
+		hasRoom := w.total < w.limit && (w.total < baseUnconfirmed || !isBusy())
+		i := slices.IndexFunc(w.turns, func(name string) bool { return hasRoom || w.byWorkload[name] == 0 })
 		if i < 0 {
 			break
 		}
 		workload := w.turns[i]
 		calls := w.waiting[workload]
-		w.turns = slices.Delete(w.turns, i, i+1)
+		copy(w.turns[1:], w.turns[:i]) // i is small, although thousands of workloads may be waiting
+		w.turns = w.turns[1:]
 		if len(calls) > 1 {
 			w.waiting[workload], w.turns = calls[1:], append(w.turns, workload)
 		} else {
@@ -89,6 +98,9 @@ func (w *launchWindow) advance(now time.Time, admit func(*pendingCall) []*pendin
 		}
 	}
 	if len(w.turns) == 0 {
+		if w.total == 0 { // the next rollout may meet other agents
+			w.limit = min(w.limit, baseUnconfirmed)
+		}
 		return time.Time{}
 	}
 	return w.byAge[0].sent.Add(confirmTimeout)
@@ -114,10 +126,15 @@ func (w *launchWindow) confirm(now time.Time, key string) {
 	}
 	delete(w.charges, key)
 	w.count(c, -c.tasks)
-	if now.Sub(c.sent) < lateAfter {
-		w.limit = min(w.limit+c.tasks, maxUnconfirmed)
-	} else {
+	switch delay := now.Sub(c.sent); {
+	case delay >= lateAfter:
 		w.limit = max(w.limit-c.tasks*latePenalty, minUnconfirmed)
+	case delay < promptWithin && len(w.turns) > 0:
+		w.limit = min(w.limit+c.tasks, maxUnconfirmed)
+	case w.limit > baseUnconfirmed:
+		w.limit = max(w.limit-c.tasks, baseUnconfirmed)
+	default:
+		w.limit = min(w.limit+c.tasks, baseUnconfirmed)
 	}
 }
 

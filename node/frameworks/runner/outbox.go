@@ -157,7 +157,7 @@ func (o *outbox) deliver(ctx context.Context, send func(context.Context, *schedu
 	for ctx.Err() == nil {
 		o.mu.Lock()
 		var expiry <-chan time.Time
-		if next := o.window.advance(time.Now(), o.admit); !next.IsZero() {
+		if next := o.window.advance(time.Now(), o.lacksPermits, o.admit); !next.IsZero() {
 			expiry = time.After(time.Until(next))
 		}
 		for len(o.ready) > 0 && o.permits+o.ready[0].permits <= maxPermits {
@@ -179,6 +179,8 @@ func (o *outbox) deliver(ctx context.Context, send func(context.Context, *schedu
 		}
 	}
 }
+
+func (o *outbox) lacksPermits() bool { return o.permits+len(o.ready) >= maxPermits }
 
 // adjustForOvertaking edits a call so that it is harmless for frameworkLane to overtake an ACCEPT. It reports whether
 // anything is left to send.

@@ -158,7 +158,7 @@ func TestOvertakingCallsSpareQueuedLaunch(t *testing.T) {
 }
 
 func TestUnconfirmedLaunchesAreLimited(t *testing.T) {
-	for delay, limit := range map[time.Duration]int{time.Second: maxUnconfirmed, time.Minute: minUnconfirmed} {
+	for delay, limit := range map[time.Duration]int{time.Second: baseUnconfirmed, time.Minute: minUnconfirmed} {
 		testOutbox(t, func(t *testing.T, l *fakeLeader) {
 			l.delay = func(string) time.Duration { return delay }
 			calls, restart := rollout(500), launch("other", "a")
@@ -170,7 +170,7 @@ func TestUnconfirmedLaunchesAreLimited(t *testing.T) {
 			}
 			for round := range 3 {
 				within := time.Duration(round) * min(delay, confirmTimeout)
-				if got, want := l.sentWithin(within, calls...), maxUnconfirmed+round*limit; got != want {
+				if got, want := l.sentWithin(within, calls...), baseUnconfirmed+round*limit; got != want {
 					t.Errorf("with a delay of %v, %d launches were sent within %v, want %d", delay, got, within, want)
 				}
 			}
@@ -185,7 +185,7 @@ func TestManyWorkloadsShareOneLimit(t *testing.T) {
 			calls = append(calls, launch(fmt.Sprint(i), fmt.Sprint(i)))
 		}
 		l.put(calls)
-		if got, want := l.sentWithin(0, calls...), maxUnconfirmed+reservedLaunches; got != want {
+		if got, want := l.sentWithin(0, calls...), baseUnconfirmed+reservedLaunches; got != want {
 			t.Errorf("%d launches were sent, want %d", got, want)
 		}
 	})
@@ -217,8 +217,11 @@ func TestResponseConfirmsAcceptWithoutTasks(t *testing.T) {
 			c.Accept.Operations = c.Accept.Operations[:1]
 		}
 		l.put(calls)
-		if got, want := l.sentWithin(roundTrip, calls...), 2*maxUnconfirmed; got != want {
-			t.Errorf("%d calls were sent, want %d", got, want)
+		if got := l.sentWithin(roundTrip-1, calls...); got != baseUnconfirmed {
+			t.Errorf("%d calls were sent before a response, want %d", got, baseUnconfirmed)
+		}
+		if got := l.sentWithin(roundTrip, calls...); got < 2*baseUnconfirmed {
+			t.Errorf("%d calls were sent, want at least %d", got, 2*baseUnconfirmed)
 		}
 	})
 }
@@ -246,6 +249,20 @@ func TestLimitRecoversWhenAgentsDo(t *testing.T) {
 		l.put(calls)
 		if n := l.sentWithin(2*confirmTimeout+12*roundTrip, calls...); n != len(calls) {
 			t.Errorf("%d launches were sent, want all", n)
+		}
+	})
+}
+
+func TestLimitGrowsWhileAgentsArePrompt(t *testing.T) {
+	testOutbox(t, func(t *testing.T, l *fakeLeader) {
+		calls := rollout(20_000)
+		l.put(calls)
+		if n := l.sentWithin(3*time.Second, calls...); n != len(calls) {
+			t.Errorf("%d launches were sent within 3s, want all", n)
+		}
+		synctest.Sleep(roundTrip)
+		if l.window.limit != baseUnconfirmed {
+			t.Errorf("the limit is %d after the rollout, want %d", l.window.limit, baseUnconfirmed)
 		}
 	})
 }

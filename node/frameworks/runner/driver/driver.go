@@ -51,8 +51,10 @@ type Problem struct {
 func New(name, store string, seed [32]byte) *Driver {
 	return &Driver{
 		name: name, store: store, source: rand.NewChaCha8(seed),
-		agents:     agentDemand{wanted: idSets{}, changed: idSets{}},
-		tasks:      taskSet{agents: map[string]string{}, byAgent: idSets{}, unconfirmed: map[string]bool{}},
+		agents: agentDemand{wanted: idSets{}, changed: idSets{}},
+		tasks: taskSet{
+			agents: map[string]string{}, byAgent: idSets{}, unconfirmed: map[string]bool{}, launching: map[string]bool{},
+		},
 		evacuation: evacuations{byAgent: map[string]evacuation{}, changed: map[string]bool{}},
 		writes:     map[string]*registry.Entry{},
 	}
@@ -115,7 +117,7 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 			d.handleInverseOffer(now, o)
 		}
 	case scheduler.Event_UPDATE:
-		delete(d.tasks.unconfirmed, e.GetUpdate().GetStatus().GetTaskId().GetValue())
+		d.tasks.confirm(e.GetUpdate().GetStatus().GetTaskId().GetValue())
 	case scheduler.Event_FAILURE:
 		if f := e.GetFailure(); f.GetExecutorId() == nil {
 			d.tasks.handleAgentFailure(now, f.GetAgentId().GetValue())
@@ -157,7 +159,12 @@ func due(now, deadline time.Time, interval time.Duration) bool {
 }
 
 // Call queues calls of the scheduler API.
-func (d *Driver) Call(calls ...*scheduler.Call) { d.calls = append(d.calls, calls...) }
+func (d *Driver) Call(calls ...*scheduler.Call) {
+	for _, c := range calls {
+		d.tasks.recordLaunches(c)
+	}
+	d.calls = append(d.calls, calls...)
+}
 
 // Kill queues a KILL call.
 func (d *Driver) Kill(task, agent string) { d.KillWithPolicy(task, agent, nil) }

@@ -12,6 +12,12 @@ import (
 const (
 	fullReconcileInterval = 10 * time.Minute // interval for reconciling all tracked tasks
 	pollInterval          = 10 * time.Second // interval for reconciling unconfirmed tasks
+
+	// A long list of tasks is reconciled in parts, so that other status updates need not wait for all responses.
+	maxReconciled, partInterval = 5000, 250 * time.Millisecond
+
+	// maxPolledLaunches limits the new tasks in one poll. In a large rollout, most of them have not been sent yet.
+	maxPolledLaunches = 500
 )
 
 // taskSet holds the tasks whose state the scheduler needs to know.
@@ -19,6 +25,10 @@ type taskSet struct {
 	agents      map[string]string // agent ID by task ID
 	byAgent     idSets            // the inverse of agents
 	unconfirmed map[string]bool   // tasks without a status update since Track
+	launching   map[string]bool   // the unconfirmed tasks that this driver has just launched
+	launches    []string          // those tasks in the order in which they are polled, and earlier ones
+	queued      []string          // tasks that the next parts of a reconciliation will name
+	nextPart    time.Time         // zero unless tasks are queued
 	nextFull    time.Time         // time of the next full reconciliation; zero right after subscribing
 	nextPoll    time.Time         // time of the next poll; zero if none is scheduled
 
@@ -42,6 +52,7 @@ func (d *Driver) Track(task, agent string) {
 // TrackAndReconcile is like Track, but also makes the next Tick request the task's state.
 func (d *Driver) TrackAndReconcile(now time.Time, task, agent string) {
 	d.Track(task, agent)
+	delete(d.tasks.launching, task)
 	d.tasks.nextPoll = now
 }
 
@@ -49,7 +60,24 @@ func (d *Driver) TrackAndReconcile(now time.Time, task, agent string) {
 func (d *Driver) Untrack(task string) {
 	d.tasks.byAgent.remove(d.tasks.agents[task], task)
 	delete(d.tasks.agents, task)
-	delete(d.tasks.unconfirmed, task)
+	d.tasks.confirm(task)
+}
+
+func (t *taskSet) confirm(task string) {
+	delete(t.unconfirmed, task)
+	delete(t.launching, task)
+}
+
+// recordLaunches notes the tracked tasks that a call launches.
+func (t *taskSet) recordLaunches(c *scheduler.Call) {
+	for _, op := range c.GetAccept().GetOperations() {
+		for _, task := range op.Launched() {
+			if id := task.GetTaskId().GetValue(); t.unconfirmed[id] {
+				t.launching[id] = true
+				t.launches = append(t.launches, id)
+			}
+		}
+	}
 }
 
 // Unconfirmed reports whether a tracked task has had no status update since Track.
@@ -60,6 +88,7 @@ func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task
 func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
 	for task := range t.byAgent[agent] {
 		t.unconfirmed[task], t.nextPoll = true, now
+		delete(t.launching, task)
 	}
 }
 
@@ -67,15 +96,15 @@ func (t *taskSet) deadline() time.Time {
 	if len(t.agents) == 0 && !t.mayHaveStrays {
 		return time.Time{}
 	}
-	return Earliest(t.nextFull, t.nextPoll)
+	return Earliest(t.nextFull, t.nextPoll, t.nextPart)
 }
 
 func (d *Driver) reconcileTasks(now time.Time) {
 	t := &d.tasks
-	var ids []string
 	switch {
 	case due(now, t.nextFull, fullReconcileInterval):
-		ids = slices.Sorted(maps.Keys(t.agents))
+		t.queued = slices.Sorted(maps.Keys(t.agents))
+		t.nextPart = now
 		if t.mayHaveStrays && !t.nextFull.IsZero() {
 			d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 		}
@@ -84,23 +113,63 @@ func (d *Driver) reconcileTasks(now time.Time) {
 		t.mayHaveStrays = t.nextFull.IsZero()
 		t.nextFull, t.nextPoll = now.Add(fullReconcileInterval), time.Time{}
 	case !t.nextPoll.IsZero() && due(now, t.nextPoll, pollInterval):
-		ids = slices.Sorted(maps.Keys(t.unconfirmed))
+		t.queuePoll()
+		t.nextPart = now
 		t.nextPoll = time.Time{}
+	}
+	if len(t.launching) == 0 {
+		t.launches = nil
 	}
 	if len(t.unconfirmed) == 0 {
 		t.nextPoll = time.Time{}
 	} else if t.nextPoll.IsZero() {
 		t.nextPoll = now.Add(pollInterval)
 	}
-	if len(ids) == 0 {
-		return // an empty list would request the state of all tasks
+	if !t.nextPart.IsZero() && due(now, t.nextPart, partInterval) {
+		d.reconcilePart(now)
 	}
+}
+
+// queuePoll adds the unconfirmed tasks to the queue. They come first, because the scheduler may be waiting for them.
+func (t *taskSet) queuePoll() {
+	polled := map[string]bool{}
+	for len(t.launches) > 0 && len(polled) < maxPolledLaunches {
+		if t.launching[t.launches[0]] {
+			polled[t.launches[0]] = true
+		}
+		t.launches = t.launches[1:]
+	}
+	t.launches = append(t.launches, slices.Sorted(maps.Keys(polled))...)
+
+	for id := range t.unconfirmed {
+		if !t.launching[id] {
+			polled[id] = true
+		}
+	}
+	rest := slices.DeleteFunc(t.queued, func(id string) bool { return polled[id] })
+	t.queued = append(slices.Sorted(maps.Keys(polled)), rest...)
+}
+
+// reconcilePart requests the states of the first queued tasks.
+func (d *Driver) reconcilePart(now time.Time) {
+	t := &d.tasks
 	call := &scheduler.Call_Reconcile{}
-	for _, id := range ids {
-		agent := t.agents[id]
-		call.Tasks = append(call.Tasks, &scheduler.Call_Reconcile_Task{
-			TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agent},
-		})
+	for len(t.queued) > 0 && len(call.Tasks) < maxReconciled {
+		id := t.queued[0]
+		t.queued = t.queued[1:]
+		if agent, tracked := t.agents[id]; tracked {
+			call.Tasks = append(call.Tasks, &scheduler.Call_Reconcile_Task{
+				TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agent},
+			})
+		}
 	}
-	d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: call})
+	if len(call.Tasks) > 0 { // an empty list would request the state of all tasks
+		d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: call})
+	}
+
+	t.nextPart = now.Add(partInterval)
+	if len(t.queued) == 0 {
+		t.queued = nil
+		t.nextPart = time.Time{}
+	}
 }
