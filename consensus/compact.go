@@ -15,6 +15,8 @@ const (
 // compactLoop takes a snapshot and truncates the log whenever largeLog more bytes have been applied. Raft's own
 // snapshot threshold counts only entries, not bytes. With that threshold alone, the log would grow too large when a
 // framework keeps overwriting a 1 MB variable.
+//
+// The log must also have outgrown the stored entries. Otherwise each byte of a large state would be written many times.
 func (q *Quorum) compactLoop(ctx context.Context, r *raft.Raft, timers *raftTimers) {
 	for {
 		select {

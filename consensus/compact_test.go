@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"muster/offers/registry"
 )
 
@@ -29,4 +31,26 @@ func TestLogIsCompactedBySize(t *testing.T) {
 		}
 		return first > 1
 	})
+}
+
+func TestSnapshotWaitsUntilLogOutgrowsState(t *testing.T) {
+	f, value := newReplica(func(uint64) {}), make([]byte, 1<<20)
+	const entries = 4 * largeLog >> 20
+	snapshots := 0
+	for i := range 3 * entries {
+		data, err := encodeOps([]*registry.Op{registry.UpdateEntriesOp(&registry.Entry{
+			Store: new("s"), Key: new(fmt.Sprint(i % entries)), Value: value,
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Apply(&raft.Log{Index: uint64(i + 1), Data: data})
+		if len(f.large) > 0 {
+			<-f.large
+			snapshots++
+		}
+	}
+	if snapshots != 3 {
+		t.Errorf("writing each entry three times caused %d snapshots, want 3", snapshots)
+	}
 }

@@ -18,7 +18,7 @@ import (
 type replica struct {
 	configured func(index uint64) // called when a membership change is committed
 	failed     chan error         // receives the error that stopped the replica; capacity 1
-	large      chan struct{}      // signaled after every largeLog bytes of applied entries; capacity 1
+	large      chan struct{}      // signaled when the log is due for compactLoop; capacity 1
 
 	mu       sync.Mutex
 	state    *registry.State
@@ -53,7 +53,8 @@ func (f *replica) Apply(l *raft.Log) any {
 		f.fail(f.broken)
 		return f.broken
 	}
-	if f.applied += len(l.Data); f.applied > largeLog {
+	f.applied += len(l.Data)
+	if f.applied > largeLog && int64(f.applied) > f.storedBytes() {
 		f.applied = 0
 		backoff.Wake(f.large)
 	}
@@ -64,6 +65,14 @@ func (f *replica) Apply(l *raft.Log) any {
 	f.term = l.Term
 	f.setIndex(l.Index)
 	return errs
+}
+
+// storedBytes returns the size of the state's entries. The caller must hold f.mu.
+func (f *replica) storedBytes() (sum int64) {
+	for _, n := range f.state.StoreBytes() {
+		sum += n
+	}
+	return sum
 }
 
 // setIndex records that state includes all entries up to index.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/offers/registry"
 )
 
@@ -21,12 +23,12 @@ var (
 	castagnoli   = crc32.MakeTable(crc32.Castagnoli)
 )
 
-func appendOp(group, op []byte) []byte {
+// appendOp encodes an operation at the end of a group.
+func appendOp(group []byte, op *registry.Op) ([]byte, error) {
 	if len(group) == 0 {
 		group = append(group, groupVersion, 0, 0, 0, 0)
 	}
-	group = binary.AppendUvarint(group, uint64(len(op)))
-	return append(group, op...)
+	return registry.AppendOp(binary.AppendUvarint(group, uint64(proto.Size(op))), op)
 }
 
 // seal writes the checksum into the header of an encoded group and returns the group.
@@ -72,14 +74,11 @@ func openGroup(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-func encodeOps(ops []*registry.Op) ([]byte, error) {
-	var group []byte
+func encodeOps(ops []*registry.Op) (group []byte, err error) {
 	for _, op := range ops {
-		b, err := registry.EncodeOp(op)
-		if err != nil {
+		if group, err = appendOp(group, op); err != nil {
 			return nil, err
 		}
-		group = appendOp(group, b)
 	}
 	return seal(group), nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/lib/backoff"
 	"muster/offers/registry"
@@ -19,7 +20,6 @@ const (
 
 type proposal struct {
 	op   *registry.Op
-	data []byte // encoded op; nil until it has been encoded
 	done func(error)
 }
 
@@ -102,18 +102,16 @@ func (p *proposals) commit(ctx context.Context, r *raft.Raft) {
 // encode builds a log entry from as many operations as fit, and requeues the rest.
 func (p *proposals) encode(taken []proposal) (group []proposal, entry []byte) {
 	for i, t := range taken {
-		if t.data == nil {
-			var err error
-			if t.data, err = registry.EncodeOp(t.op); err != nil {
-				t.done(err)
-				continue
-			}
-		}
-		if len(group) > 0 && len(entry)+len(t.data) > groupBytes {
+		if len(group) > 0 && len(entry)+proto.Size(t.op) > groupBytes {
 			p.requeue(taken[i:])
 			break
 		}
-		entry = appendOp(entry, t.data)
+		longer, err := appendOp(entry, t.op)
+		if err != nil {
+			t.done(err)
+			continue
+		}
+		entry = longer
 		group = append(group, t)
 	}
 	return group, entry

@@ -98,7 +98,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			"heartbeat without a sender ID":           frame(t, appendEntries, raft.AppendEntriesRequest{Term: term}),
 			"the last possible term":                  frame(t, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("evil"), Term: math.MaxUint64}),
 			"members that cannot be decoded":          entries(entry(raft.LogConfiguration, []byte("garbage"))),
-			"an operation that cannot be decoded":     entries(entry(raft.LogCommand, seal(appendOp(nil, []byte{0xff})))),
+			"an operation that cannot be decoded":     entries(entry(raft.LogCommand, seal([]byte{groupVersion, 0, 0, 0, 0, 1, 0xff}))),
 			"an entry without checksum":               entries(entry(raft.LogCommand, []byte{groupVersion, 1, 2, 3, 4, 5})),
 			"an entry of an unknown type":             entries(entry(99, nil)),
 			"peers in the legacy format":              entries(entry(raft.LogAddPeerDeprecated, []byte("x"))),

@@ -114,6 +114,10 @@ func (q *Quorum) setFault(err error) {
 	}
 }
 
+// cachedEntries is the number of log entries that stay in memory. For each follower, Raft reads a new entry and the one
+// before it. The number is small because an entry can have a megabyte.
+const cachedEntries = 8
+
 // startRaft starts Raft on the given store. Corruption that is found during startup is reported as ErrDamaged.
 func (q *Quorum) startRaft(s *store, trans *raftTransport) (r *raft.Raft, err error) {
 	defer func() {
@@ -122,7 +126,11 @@ func (q *Quorum) startRaft(s *store, trans *raftTransport) (r *raft.Raft, err er
 		}
 	}()
 	s.snaps.opened = q.replica.opened
-	r, err = raft.NewRaft(q.raftConfig(), q.replica, s.log, s.log, s.snaps, trans)
+	cache, err := raft.NewLogCache(cachedEntries, s.log)
+	if err != nil {
+		return nil, err
+	}
+	r, err = raft.NewRaft(q.raftConfig(), q.replica, cache, s.log, s.snaps, trans)
 	if err != nil && !isStorage(err) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}

@@ -49,14 +49,26 @@ func (f *replica) opened(m *raft.SnapshotMeta) {
 type snapshot struct{ state *registry.State }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	b, err := s.state.Encode()
-	if err == nil {
-		_, err = sink.Write(append([]byte{snapshotVersion}, b...))
-	}
+	err := s.write(sink)
 	if err != nil {
 		return fmt.Errorf("write snapshot: %w", errors.Join(err, sink.Cancel()))
 	}
 	return sink.Close()
+}
+
+func (s snapshot) write(w io.Writer) error {
+	flush := func(b []byte) error {
+		_, err := w.Write(b)
+		return err
+	}
+	if err := flush([]byte{snapshotVersion}); err != nil {
+		return err
+	}
+	rest, err := s.state.EncodeInParts(flush)
+	if err != nil {
+		return err
+	}
+	return flush(rest)
 }
 
 func (s snapshot) Release() {}

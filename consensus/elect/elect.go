@@ -126,7 +126,7 @@ type planner struct {
 }
 
 func newPlanner(v View) *planner {
-	t := &planner{View: v, nodes: map[string]Node{}}
+	t := &planner{View: v, nodes: make(map[string]Node, len(v.Nodes))}
 	// Sort a copy, so that the result does not depend on the order of the caller's slices.
 	t.Members = slices.Clone(v.Members)
 	slices.SortFunc(t.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -80,9 +81,10 @@ func (p *Peers) RecountInterval() time.Duration {
 
 // VoterCandidates returns the nodes to consider when choosing voters, each marked as eligible or not.
 func (p *Peers) VoterCandidates() []elect.Node {
-	var nodes []elect.Node
-	for _, d := range p.mesh.Directory().SharedNodes() {
-		reaches, _ := strconv.Atoi(d.Labels[ReachableCountLabel]) // 0 if the label is missing
+	all := p.mesh.Directory().SharedNodes()
+	nodes := make([]elect.Node, 0, len(all))
+	for _, d := range all {
+		reaches, _ := strconv.Atoi(cmp.Or(d.Labels[ReachableCountLabel], "0"))
 		if d.Peer == p.mesh.ID() {
 			// Also count members that stopped responding only recently. The leader notices a failed member before the
 			// other voters do, so those voters would otherwise appear better connected than the leader.

@@ -35,9 +35,11 @@ func EntryOps(writer string, entries []*Entry) (ops []*Op) {
 func splitEntries(entries []*Entry) (parts [][]*Entry) {
 	for len(entries) > 0 {
 		n, size := 1, proto.Size(entries[0])
-		for n < len(entries) && size+proto.Size(entries[n]) <= maxEntriesOp {
+		for ; n < len(entries); n++ {
 			size += proto.Size(entries[n])
-			n++
+			if size > maxEntriesOp {
+				break
+			}
 		}
 		parts = append(parts, entries[:n])
 		entries = entries[n:]
@@ -74,15 +76,6 @@ func (s *State) entryBytes(store, key string) int64 {
 		return int64(len(key) + len(value))
 	}
 	return 0
-}
-
-func (s *State) sortedEntries() (out []*Entry) {
-	for _, store := range slices.Sorted(maps.Keys(s.entries)) {
-		for _, key := range slices.Sorted(maps.Keys(s.entries[store])) {
-			out = append(out, &Entry{Store: &store, Key: &key, Value: s.entries[store][key]})
-		}
-	}
-	return out
 }
 
 func (s *State) putEntry(e *Entry) {

@@ -427,7 +427,7 @@ func readGolden(t *testing.T, name string) []byte {
 func writeGolden(t *testing.T, name string, list []*Op) {
 	var ops bytes.Buffer
 	for _, op := range list {
-		b, err := EncodeOp(op)
+		b, err := AppendOp(nil, op)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -453,7 +453,7 @@ func writeGolden(t *testing.T, name string, list []*Op) {
 
 func FuzzApply(f *testing.F) {
 	for _, op := range everyGoldenOp() {
-		b, err := EncodeOp(op)
+		b, err := AppendOp(nil, op)
 		if err != nil {
 			f.Fatal(err)
 		}

@@ -157,41 +157,82 @@ var (
 )
 
 // Encode serializes the state. Equal states produce identical bytes.
-func (s *State) Encode() ([]byte, error) {
-	snap := &Snapshot{
+func (s *State) Encode() ([]byte, error) { return s.EncodeInParts(nil) }
+
+// encodedPartSize is the number of bytes from which EncodeInParts flushes its buffer.
+const encodedPartSize = 64 << 10
+
+// EncodeInParts is like Encode, but passes the beginning of a large result to flush, in parts that flush must not
+// retain. It returns the rest. flush may be nil.
+func (s *State) EncodeInParts(flush func([]byte) error) ([]byte, error) {
+	// Concatenated messages decode as one. These are in the order of their fields' numbers.
+	before, after := s.fieldsAroundEntries()
+	b, err := marshalOptions.Marshal(before)
+	if err != nil {
+		return nil, fmt.Errorf("encode registry: %w", err)
+	}
+
+	var store, key string
+	entry := &Entry{Store: &store, Key: &key}
+	part := &Snapshot{Entries: []*Entry{entry}}
+	for _, store = range slices.Sorted(maps.Keys(s.entries)) {
+		keys := slices.AppendSeq(make([]string, 0, len(s.entries[store])), maps.Keys(s.entries[store]))
+		slices.Sort(keys)
+		for _, key = range keys {
+			if flush != nil && len(b) >= encodedPartSize {
+				if err := flush(b); err != nil {
+					return nil, err
+				}
+				b = b[:0]
+			}
+			entry.Value = s.entries[store][key]
+			if b, err = marshalOptions.MarshalAppend(b, part); err != nil {
+				return nil, fmt.Errorf("encode registry: %w", err)
+			}
+		}
+	}
+
+	if b, err = marshalOptions.MarshalAppend(b, after); err != nil {
+		return nil, fmt.Errorf("encode registry: %w", err)
+	}
+	return b, nil
+}
+
+func (s *State) fieldsAroundEntries() (before, after *Snapshot) {
+	before = &Snapshot{
 		Cluster:           s.cluster,
 		Members:           s.Members(),
 		RemovedMembers:    s.removedMembers.order,
-		TrustedLabels:     slices.Sorted(maps.Keys(s.trustedLabels)),
 		Agents:            s.Agents(),
 		Frameworks:        s.Frameworks(),
 		RemovedFrameworks: s.removedFrameworks.order,
-		EndedFrameworks:   s.endedFrameworks,
 		Quotas:            s.Quotas(),
 		Weights:           s.Weights(),
 		MachinesDown:      s.MachinesDown(),
 		Tokens:            sorted(s.tokens),
-		Entries:           s.sortedEntries(),
-		Variables:         s.sortedVariables(),
+		Recovery:          s.recovery,
+		Rotation:          s.rotation,
+		Succession:        s.succession,
 	}
-	for _, parts := range sorted(s.staged) {
-		snap.Staged = append(snap.Staged, parts...)
-	}
-	snap.Recovery, snap.Rotation, snap.Succession = s.recovery, s.rotation, s.succession
 	if s.foundingRevoked {
-		snap.FoundingTokenRevoked = new(true)
-	}
-	if s.newest > lastUnrecordedKind {
-		snap.NewestKind = new(int32(s.newest))
+		before.FoundingTokenRevoked = new(true)
 	}
 	if len(s.schedule.GetWindows()) > 0 { // omit an empty schedule
-		snap.MaintenanceSchedule = s.schedule
+		before.MaintenanceSchedule = s.schedule
 	}
-	b, err := marshalOptions.Marshal(snap)
-	if err != nil {
-		return nil, fmt.Errorf("encode registry: %w", err)
+
+	after = &Snapshot{
+		EndedFrameworks: s.endedFrameworks,
+		Variables:       s.sortedVariables(),
+		TrustedLabels:   slices.Sorted(maps.Keys(s.trustedLabels)),
 	}
-	return b, nil
+	for _, parts := range sorted(s.staged) {
+		after.Staged = append(after.Staged, parts...)
+	}
+	if s.newest > lastUnrecordedKind {
+		after.NewestKind = new(int32(s.newest))
+	}
+	return before, after
 }
 
 // Decode parses the output of Encode.
@@ -260,16 +301,16 @@ func Decode(b []byte) (*State, error) {
 	return s, nil
 }
 
-// EncodeOp serializes an operation.
-func EncodeOp(op *Op) ([]byte, error) {
-	b, err := marshalOptions.Marshal(op)
+// AppendOp serializes an operation, and appends it to b.
+func AppendOp(b []byte, op *Op) ([]byte, error) {
+	b, err := marshalOptions.MarshalAppend(b, op)
 	if err != nil {
 		return nil, fmt.Errorf("encode registry operation: %w", err)
 	}
 	return b, nil
 }
 
-// DecodeOp parses the output of EncodeOp.
+// DecodeOp parses the output of AppendOp.
 func DecodeOp(b []byte) (*Op, error) {
 	op := &Op{}
 	if err := unmarshalOptions.Unmarshal(b, op); err != nil {

@@ -133,7 +133,8 @@ func (s *server) readCluster() (c certs.Cluster, err error) {
 	}
 	var entries, records map[string][]byte
 	s.terms.Read(func(state *registry.State) {
-		entries, records = state.Entries(services.Store), state.Entries(exposed.Store)
+		entries = state.EntriesWithPrefix(services.Store, services.DefinitionKeyPrefix)
+		records = state.Entries(exposed.Store)
 		c.Upgrading = !state.UpgradeFinished() // 0.7.0 lacks the ingress CA
 	})
 
