@@ -39,7 +39,7 @@ func (p Preparer) Task(info *mesos.TaskInfo) *Prepared {
 	}
 	t := &Prepared{Info: copyInfo(info)}
 	t.Resources, t.ResourcesErr = p.parseAllocated(info.GetResources())
-	t.Info.Resources = t.Resources.Proto()
+	t.Info.Resources = t.Resources.ProtoLike(info.GetResources())
 	if e := info.GetExecutor(); e != nil {
 		t.Executor, t.ExecutorErr = p.parseAllocated(e.GetResources())
 		t.Info.Executor = p.executor(e, t.Executor)

@@ -127,6 +127,9 @@ func oneRole(s resource.Set) error {
 
 // validateNotMixed checks that no resource name is used as both revocable and non-revocable.
 func validateNotMixed(s resource.Set) error {
+	if s.Plain() {
+		return nil
+	}
 	nonRevocable := s.NonRevocable().Names()
 	for _, name := range s.Revocable().Names() {
 		if _, both := slices.BinarySearch(nonRevocable, name); both {

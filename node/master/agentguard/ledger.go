@@ -37,6 +37,8 @@ func idOf(framework *mesos.FrameworkID, id interface{ GetValue() string }) workI
 
 // placedTask is a task from its launch until its terminal update is acknowledged.
 type placedTask struct {
+	work         Work
+	listed       []byte // the MAC of work in a roster; nil until one needs it
 	container    *mesos.ContainerInfo
 	labels       *mesos.Labels
 	executor     *mesos.ExecutorID
@@ -114,12 +116,13 @@ func (b *ledger) placement() Placement {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := Placement{Confined: true, Agent: b.agent, AllowsOlderGrants: time.Now().Before(b.acceptUntil)}
+	p.Containers, p.Work = slices.Grow(p.Containers, len(b.tasks)), slices.Grow(p.Work, len(b.tasks))
 	busy := map[workID]bool{}
 	for id, t := range b.tasks {
 		if t.state.Terminal() || t.killed || t.omitted || t.agent != b.agent {
 			continue
 		}
-		p.Containers, p.Work = append(p.Containers, t.container), append(p.Work, id.task())
+		p.Containers, p.Work = append(p.Containers, t.container), append(p.Work, t.work)
 		executor := workID{id.framework, t.executor.GetValue()}
 		busy[executor] = true
 		if b.executors[executor].custom {
@@ -135,7 +138,9 @@ func (b *ledger) placement() Placement {
 }
 
 func (b *ledger) addTask(t *mesos.Task, f *mesos.FrameworkInfo) {
-	b.tasks[idOf(t.GetFrameworkId(), t.GetTaskId())] = &placedTask{
+	id := idOf(t.GetFrameworkId(), t.GetTaskId())
+	b.tasks[id] = &placedTask{
+		work:      id.task(),
 		container: t.GetContainer(), labels: t.GetLabels(), executor: t.GetExecutorId(), state: t.GetState(),
 		agent: t.GetAgentId().GetValue(), enforcesKill: enforcesKills(f),
 	}

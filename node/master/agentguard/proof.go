@@ -3,8 +3,10 @@ package agentguard
 import (
 	"crypto/hmac"
 	"crypto/sha256"
-	"fmt"
+	"hash"
 	"slices"
+	"strconv"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,13 +22,31 @@ type signer struct {
 	peer string
 }
 
+// macState is reused, because setting up an HMAC costs more than computing a short one.
+type macState struct {
+	key  []byte
+	hash hash.Hash
+	text []byte
+}
+
+var macStates = sync.Pool{New: func() any { return &macState{} }}
+
 func (s signer) mac(c claim.Claim) []byte {
+	m := macStates.Get().(*macState)
+	defer macStates.Put(m)
+	if m.hash == nil || !hmac.Equal(m.key, s.key) {
+		m.key, m.hash = s.key, hmac.New(sha256.New, s.key)
+	}
+
+	m.text = append(strconv.AppendQuoteToASCII(m.text[:0], s.peer), ' ')
+	m.text = append(strconv.AppendQuoteToASCII(m.text, c.Name), ' ')
+	m.hash.Reset()
+	m.hash.Write(m.text)
+
 	// Marshal fails only for missing required fields, and for invalid UTF-8 in proto3.
-	content, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(c.Content)
-	h := hmac.New(sha256.New, s.key)
-	fmt.Fprintf(h, "%+q %+q ", s.peer, c.Name)
-	h.Write(content)
-	return h.Sum(nil)[:macSize]
+	m.text, _ = proto.MarshalOptions{Deterministic: true, AllowPartial: true}.MarshalAppend(m.text[:0], c.Content)
+	m.hash.Write(m.text)
+	return m.hash.Sum(nil)[:macSize]
 }
 
 // sign returns the proofs of claims by name.

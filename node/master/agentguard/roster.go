@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"muster/isolate/lib/backoff"
@@ -30,7 +31,9 @@ type roster struct {
 type Work string
 
 // WorkOf returns the Work for the result of claim.TaskName or claim.ExecutorName.
-func WorkOf(framework, name string) Work { return Work(fmt.Sprintf("%+q %s", framework, name)) }
+func WorkOf(framework, name string) Work {
+	return Work(append(append(strconv.AppendQuoteToASCII(make([]byte, 0, 256), framework), ' '), name...))
+}
 
 func (id workID) task() Work     { return WorkOf(id.framework, claim.TaskName(id.id)) }
 func (id workID) executor() Work { return WorkOf(id.framework, claim.ExecutorName(id.id)) }
@@ -96,15 +99,19 @@ func (b *ledger) nextRoster() roster {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.serial = max(b.serial+1, clockSerial())
-	r, busy := roster{Serial: b.serial}, map[workID]bool{}
+	r := roster{Serial: b.serial, Live: slices.Grow([]byte(nil), len(b.tasks)*macSize)}
+	busy := map[workID]bool{}
 	for id, t := range b.tasks {
 		if t.state.Terminal() || t.omitted {
 			continue
 		}
 		busy[workID{id.framework, t.executor.GetValue()}] = true
-		mac := b.link.mac(id.task().listed())
-		if r.Live = append(r.Live, mac...); t.killed {
-			r.Killed = append(r.Killed, mac...)
+		if t.listed == nil { // each end of a task causes a roster, which lists all the others
+			t.listed = b.link.mac(t.work.listed())
+		}
+		r.Live = append(r.Live, t.listed...)
+		if t.killed {
+			r.Killed = append(r.Killed, t.listed...)
 		}
 	}
 	for id, e := range b.executors {

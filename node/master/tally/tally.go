@@ -1,9 +1,9 @@
 package tally
 
 import (
+	"iter"
 	"maps"
 	"net/http"
-	"slices"
 	"sync"
 
 	"muster/offers"
@@ -60,12 +60,13 @@ type Tally struct {
 	by       map[string]*Framework // frameworks by ID
 	sessions map[string]*Framework // frameworks by session ID; each has at most one session
 	counts   Counts
+	validity map[validity]uint64 // Read adds these to Counts.Messages
 }
 
 // New returns an empty Tally.
 func New() *Tally {
 	return &Tally{
-		by: map[string]*Framework{}, sessions: map[string]*Framework{},
+		by: map[string]*Framework{}, sessions: map[string]*Framework{}, validity: map[validity]uint64{},
 		counts: Counts{Messages: map[string]uint64{}, Terminations: map[view.Termination]uint64{},
 			Unlaunched: map[mesos.TaskState]uint64{}},
 	}
@@ -77,6 +78,9 @@ func (t *Tally) Read() Counts {
 	defer t.mu.Unlock()
 	out := t.counts
 	out.Messages, out.Terminations, out.Unlaunched = maps.Clone(out.Messages), maps.Clone(out.Terminations), maps.Clone(out.Unlaunched)
+	for v, n := range t.validity {
+		out.Messages[v.counterName()] = n
+	}
 	for _, f := range t.by {
 		own := *f
 		own.Calls, own.Events, own.Operations = maps.Clone(f.Calls), maps.Clone(f.Events), maps.Clone(f.Operations)
@@ -106,7 +110,7 @@ func (t *Tally) Count(in offers.Input, effects []offers.Effect) {
 
 // frameworks applies the published framework events, and returns the IDs of the removed frameworks.
 func (t *Tally) frameworks(effects []offers.Effect) (removed []string) {
-	for _, e := range published(effects) {
+	for e := range published(effects) {
 		switch e := e.GetEvent().(type) {
 		case *protocol.ViewEvent_Framework:
 			info := e.Framework.GetFrameworkInfo()
@@ -170,13 +174,13 @@ func (t *Tally) countTerminalStatus(s *mesos.TaskStatus, in offers.Input, effect
 // message updates the message counters for one input to the master. It ignores inputs that are not messages.
 func (t *Tally) message(in offers.Input, effects []offers.Effect) {
 	if done, ok := in.(offers.Committed); ok && done.Err == nil && done.Op.GetRemoveAgent() != nil {
-		t.counts.Replaced += uint64(count(published(effects), func(e *protocol.ViewEvent) bool { return e.GetAgentRemoved() != nil }))
+		t.counts.Replaced += uint64(countPublished(effects, func(e *protocol.ViewEvent) bool { return e.GetAgentRemoved() != nil }))
 	}
 	if name := messageName(in); name != "" {
 		t.counts.Messages[name]++
 	}
 	if name, valid := t.classify(in, effects); name != "" {
-		t.counts.Messages[map[bool]string{true: "valid_", false: "invalid_"}[valid]+name]++
+		t.validity[validity{name, valid}]++
 	}
 	from, _ := in.(offers.FromGateway)
 	if call := from.Message.GetCall(); call != nil {
@@ -213,27 +217,32 @@ func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 
 // countRemovedOffers returns how many of the given offers the effects remove.
 func countRemovedOffers(effects []offers.Effect, ids []*mesos.OfferID) uint64 {
-	return uint64(count(published(effects), func(e *protocol.ViewEvent) bool {
-		return e.GetOfferRemoved() != nil && slices.ContainsFunc(ids, func(id *mesos.OfferID) bool { return id.GetValue() == e.GetOfferRemoved().GetOfferId().GetValue() })
+	named := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		named[id.GetValue()] = true
+	}
+	return uint64(countPublished(effects, func(e *protocol.ViewEvent) bool {
+		return e.GetOfferRemoved() != nil && named[e.GetOfferRemoved().GetOfferId().GetValue()]
 	}))
 }
 
 func publishesTask(effects []offers.Effect, id string) bool {
-	return count(published(effects), func(e *protocol.ViewEvent) bool { return e.GetTask().GetTask().GetTaskId().GetValue() == id }) > 0
+	return countPublished(effects, func(e *protocol.ViewEvent) bool { return e.GetTask().GetTask().GetTaskId().GetValue() == id }) > 0
 }
 
-func published(effects []offers.Effect) (events []*protocol.ViewEvent) {
-	for _, e := range effects {
-		if p, ok := e.(offers.Publish); ok {
-			events = append(events, p.Event)
+func published(effects []offers.Effect) iter.Seq[*protocol.ViewEvent] {
+	return func(yield func(*protocol.ViewEvent) bool) {
+		for _, e := range effects {
+			if p, ok := e.(offers.Publish); ok && !yield(p.Event) {
+				return
+			}
 		}
 	}
-	return events
 }
 
-func count[T any](list []T, is func(T) bool) (n int) {
-	for _, x := range list {
-		if is(x) {
+func countPublished(effects []offers.Effect, is func(*protocol.ViewEvent) bool) (n int) {
+	for e := range published(effects) {
+		if is(e) {
 			n++
 		}
 	}

@@ -1,8 +1,6 @@
 package tally
 
 import (
-	"slices"
-
 	"muster/offers"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -12,6 +10,19 @@ import (
 var ValidatedMessages = []string{
 	"status_updates", "status_update_acknowledgements", "operation_status_updates", "operation_status_update_acknowledgements",
 	"framework_to_executor_messages", "executor_to_framework_messages",
+}
+
+// validity identifies one of those counters.
+type validity struct {
+	message string
+	valid   bool
+}
+
+func (v validity) counterName() string {
+	if v.valid {
+		return "valid_" + v.message
+	}
+	return "invalid_" + v.message
 }
 
 // classify returns the name under which an input is counted in the valid_… and invalid_… metrics. It also reports
@@ -34,9 +45,9 @@ func (t *Tally) classifyAgentMessage(m *protocol.AgentToMaster, effects []offers
 		if m.UpdateOperation.Status == nil { // Mesos has no such message
 			return "", false
 		}
-		return "operation_status_updates", slices.ContainsFunc(published(effects), func(e *protocol.ViewEvent) bool {
+		return "operation_status_updates", countPublished(effects, func(e *protocol.ViewEvent) bool {
 			return e.GetOperation() != nil || e.GetOperationRemoved() != nil
-		})
+		}) > 0
 	case *protocol.AgentToMaster_ExecutorMessage:
 		f := t.by[m.ExecutorMessage.GetFrameworkId().GetValue()]
 		return "executor_to_framework_messages", f != nil && f.connected
