@@ -23,8 +23,8 @@ const (
 	maxThrottledAttempts = 5
 )
 
-// LocalSession is the subscription of a framework that runs in this process. Nothing is encoded, so the framework
-// shares its events with the leader, and must not modify them.
+// LocalSession is the subscription of a framework that runs in this process. Nothing is encoded or copied, so the
+// framework shares its events and calls with the leader. It must never modify them, or anything that they point to.
 type LocalSession struct {
 	gateway   *Gateway
 	session   *Session
@@ -54,12 +54,11 @@ func (l *LocalSession) Next(ctx context.Context) ([]*scheduler.Event, error) {
 // Close closes the session.
 func (l *LocalSession) Close(cause error) { l.gateway.Close(l.session, cause) }
 
-// Call sends a copy of a call, because the leader retains parts of it. The copy gets the framework's ID.
+// Call adds the framework's ID to a call, and sends it.
 func (l *LocalSession) Call(ctx context.Context, call *scheduler.Call) error {
 	if ctx.Err() != nil { // the session may already belong to the next leader
 		return context.Cause(ctx)
 	}
-	call = proto.CloneOf(call)
 	call.FrameworkId = l.framework
 	if info := call.GetUpdateFramework().GetFrameworkInfo(); info != nil {
 		info.Id = l.framework

@@ -27,13 +27,13 @@ func testLocalSession(t *testing.T, test func(*testing.T, *rig, *LocalSession)) 
 	})
 }
 
-func TestLocalCallIsCopiedAndRepeatedWhenThrottled(t *testing.T) {
+func TestLocalCallIsRepeatedWhenThrottled(t *testing.T) {
 	testLocalSession(t, func(t *testing.T, r *rig, l *LocalSession) {
 		call, done := acceptCall("", []string{"o"}, []string{"t"}), make(chan error)
 		go func() { done <- l.Call(t.Context(), call) }()
 		sent := r.one().GetCall()
-		if sent.Call.GetFrameworkId().GetValue() != "F" || sent.Call.Accept == call.Accept {
-			t.Errorf("got %v, want a copy with the framework's ID", sent.Call)
+		if sent.Call.GetFrameworkId().GetValue() != "F" {
+			t.Errorf("got %v, want the framework's ID", sent.Call)
 		}
 
 		r.reply(sent.GetCallId(), http.StatusTooManyRequests, "")

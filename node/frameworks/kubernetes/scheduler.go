@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/extension/pool"
@@ -145,6 +147,9 @@ func (s *Scheduler) Deadline() time.Time { return driver.Earliest(s.deadline, s.
 // TakeOutput returns and clears the pending outputs. The writes must be committed first.
 func (s *Scheduler) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []Effect) {
 	writes, calls := s.driver.TakeOutput()
+	for i, c := range calls {
+		calls[i] = proto.CloneOf(c) // calls point into the records of nodes, which change
+	}
 	effects := s.effects
 	s.effects = nil
 	return writes, calls, effects

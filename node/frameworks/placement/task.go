@@ -28,8 +28,8 @@ func taskInfo(a *definition.App, i *Instance, uses resource.Set) *mesos.TaskInfo
 	ports := taskPorts(a, i)
 	t := &mesos.TaskInfo{
 		Name:        proto.String(taskName(a.ID)),
-		TaskId:      &mesos.TaskID{Value: &i.Task},
-		AgentId:     &mesos.AgentID{Value: &i.Agent},
+		TaskId:      &mesos.TaskID{Value: new(i.Task)},
+		AgentId:     &mesos.AgentID{Value: new(i.Agent)},
 		Resources:   uses.Proto(),
 		Labels:      taskLabels(a, a.Labels, i),
 		Command:     command(a),

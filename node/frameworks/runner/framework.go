@@ -16,8 +16,8 @@ import (
 
 // Session is a framework's subscription. gateway.LocalSession implements it.
 type Session interface {
-	Next(context.Context) ([]*scheduler.Event, error) // the events must not be modified
-	Call(context.Context, *scheduler.Call) error      // adds the framework's ID
+	Next(context.Context) ([]*scheduler.Event, error) // the leader shares the events
+	Call(context.Context, *scheduler.Call) error      // adds the framework's ID; the leader retains the call
 	Acknowledge(context.Context, []*mesos.TaskStatus) error
 	Close(cause error)
 }

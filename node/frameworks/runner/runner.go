@@ -22,6 +22,8 @@ import (
 // Core is the logic of a built-in scheduler. It does no I/O. After each batch of inputs, the runner collects the Core's
 // registry writes, scheduler calls and events (of type E). The runner commits the writes before it sends the calls, so
 // that the next leader knows about every task.
+//
+// The Core shares its events and calls with the leader, so it must never modify them, or anything that they point to.
 type Core[E any] interface {
 	Framework() *mesos.FrameworkInfo // returns the FrameworkInfo to subscribe with
 	Idle() bool                      // reports whether the scheduler does not need a framework yet

@@ -245,6 +245,7 @@ func (f *framework) sessionEnded() {
 }
 
 func (f *framework) receive(e *scheduler.Event) {
+	f.w.share(e)
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
 		f.subscribed = true
@@ -305,6 +306,7 @@ func (f *framework) call(c *scheduler.Call) {
 	}
 	var check func(*protocol.Reply)
 	if id := f.id; c.Acknowledge == nil {
+		f.w.share(c)
 		check = func(r *protocol.Reply) {
 			if r.GetCode() == 400 && !f.w.registry.FrameworkRemoved(id) && id != "" {
 				f.w.fail("invalid-call", "%v of the %s scheduler: %.300s", c.GetType(), f.store, r.GetMessage())

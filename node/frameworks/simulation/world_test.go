@@ -53,6 +53,7 @@ type world struct {
 	term       uint64
 	gateway    offers.Link
 	replies    map[uint64]func(*protocol.Reply) // by call ID
+	shared     []sharedMessage
 	frameworks []*framework
 	services   *framework
 	jobs       *framework
@@ -146,6 +147,7 @@ func play(sc scenario, trace io.Writer) (found *violation) {
 	w.advance(0)
 	w.finish()
 	w.stopWorker()
+	w.checkSharedMessages()
 	return nil
 }
 
