@@ -329,7 +329,7 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 	if counts[nodeUnfinished] > 0 || (counts[nodeAwaitsRoom] > 0 && sv.since.IsZero()) {
 		return false
 	}
-	if deadline := sv.since.Add(fullNodeWait); counts[nodeAwaitsRoom] > 0 && now.Before(deadline) {
+	if deadline := sv.fullNodeDeadline(); counts[nodeAwaitsRoom] > 0 && now.Before(deadline) {
 		sv.recheck = driver.Earliest(sv.recheck, deadline)
 		return false
 	}

@@ -51,7 +51,7 @@ func (s *Scheduler) Degraded() (out []driver.Problem) {
 		sv := s.services[id]
 		if reason := cmp.Or(sv.rolloutProblem(), sv.global.describeUnresolved()); reason != "" {
 			out = append(out, driver.Problem{ID: id, Reason: reason})
-		} else if len(sv.refusals) > 0 && s.lastSettled.Sub(sv.since) >= fullNodeWait {
+		} else if len(sv.refusals) > 0 && !s.lastSettled.Before(sv.fullNodeDeadline()) {
 			reason := fmt.Sprintf("cannot start on %d of its nodes", len(sv.refusals))
 			out = append(out, driver.Problem{ID: id, Reason: reason})
 		}

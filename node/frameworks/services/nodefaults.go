@@ -86,7 +86,7 @@ func (sv *Service) launchObstacles(now time.Time) map[string]string {
 	}
 	for agent := range sv.global.waiting {
 		causes[agent] = ""
-		if r, refused := sv.refusals[agent]; refused && now.Sub(sv.since) >= fullNodeWait {
+		if r, refused := sv.refusals[agent]; refused && !now.Before(sv.fullNodeDeadline()) {
 			causes[agent] = "it cannot start there: " + cmp.Or(faults[agent], quota, r.Text)
 		}
 	}

@@ -36,7 +36,7 @@ func (s *Scheduler) placer(now time.Time, sv *Service, b *placement.Batch) place
 }
 
 // place starts tasks on the offers for one group or for all, the longest-waiting service first, and declines the rest.
-func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
+func (s *Scheduler) place(now time.Time, offers []*mesos.Offer, withPaced bool) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	b.ExplainOversubscription(s.policy)
 	b.AvoidNodePorts(s.policy)
@@ -54,6 +54,9 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 			compareWaiting(a, b),
 		)
 	})
+	if !withPaced {
+		waiting = slices.DeleteFunc(waiting, (*Service).isPaced)
+	}
 	for _, sv := range waiting {
 		if err := s.placer(now, sv, b).place(max(minRefusalsPerService, maxRefusals/len(waiting))); err != nil {
 			sv.quarantine(err)

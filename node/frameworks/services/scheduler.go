@@ -22,7 +22,7 @@ const Store = "services"
 type Scheduler struct {
 	*state
 	parts
-	offers  []*mesos.Offer // received since the last Tick
+	offers  offerQueue
 	needs   placement.Needs
 	recount recount
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
@@ -87,12 +87,12 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.needs.Handle(e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
-		s.offers = append(s.offers, e.GetOffers().GetOffers()...)
+		s.offers.list = append(s.offers.list, e.GetOffers().GetOffers()...)
 	case scheduler.Event_RESCIND:
 		id := e.GetRescind().GetOfferId().GetValue()
-		s.offers = slices.DeleteFunc(s.offers, func(o *mesos.Offer) bool { return o.GetId().GetValue() == id })
+		s.offers.list = slices.DeleteFunc(s.offers.list, func(o *mesos.Offer) bool { return o.GetId().GetValue() == id })
 	case scheduler.Event_SUBSCRIBED:
-		s.offers = nil
+		s.offers = offerQueue{}
 	case scheduler.Event_FAILURE: // the driver no longer relies on the states of the agent's tasks
 		for _, sv := range s.services {
 			sv.addSlotsOn(e.GetFailure().GetAgentId().GetValue())
@@ -112,7 +112,7 @@ func (s *Scheduler) FrameworkRemoved(now time.Time) {
 		}
 		s.services[i.Service].suspend(i)
 	}
-	s.offers = nil
+	s.offers = offerQueue{}
 	s.driver.FrameworkRemoved()
 }
 
@@ -122,11 +122,7 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.RollSecrets(now) // the request that changed the secret has reported the warnings, or has failed
 	}
 	s.settle(now)
-	for _, offers := range placement.SplitByGroup(s.offers) {
-		s.place(now, offers)
-		s.settle(now)
-	}
-	s.offers = nil
+	s.placeOffers(now)
 	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
 	s.driver.Tick(now, s.demand.Roles())
 	s.needs.Update(now, s.driver, s.policy, len(s.starting) > 0, s.waitingTasks)
@@ -134,7 +130,7 @@ func (s *Scheduler) Tick(now time.Time) {
 
 // Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (s *Scheduler) Deadline() time.Time {
-	return driver.Earliest(s.timers.Next(), s.needs.Deadline(), s.driver.Deadline())
+	return driver.Earliest(s.timers.Next(), s.needs.Deadline(), s.driver.Deadline(), s.offers.due)
 }
 
 // TakeOutput returns and clears the pending output. The entries must be stored before the calls are sent.

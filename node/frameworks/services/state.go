@@ -20,6 +20,7 @@ type state struct {
 	events      []Event
 	watches     []*DefinitionWatch
 	lastSettled time.Time
+	lastPaced   time.Time // when global services last waited for earlier launches; see placeOffers
 	tookOver    time.Time // when this scheduler took over running instances, if it did
 
 	formerNodes map[string]map[string]int // by service and agent ID; see recordFormerNodes

@@ -83,6 +83,9 @@ func (t *taskSet) recordLaunches(c *scheduler.Call) {
 // Unconfirmed reports whether a tracked task has had no status update since Track.
 func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task] }
 
+// PendingLaunches returns the number of launched tasks that have had no status update yet.
+func (d *Driver) PendingLaunches() int { return len(d.tasks.launching) }
+
 // handleAgentFailure immediately reconciles the tasks on a failed agent. The leader sends no updates for some of these
 // tasks: tasks that have already terminated, and tasks whose agent never registered with this leader.
 func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
