@@ -90,7 +90,8 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 		s.offers.list = append(s.offers.list, e.GetOffers().GetOffers()...)
 	case scheduler.Event_RESCIND:
 		id := e.GetRescind().GetOfferId().GetValue()
-		s.offers.list = slices.DeleteFunc(s.offers.list, func(o *mesos.Offer) bool { return o.GetId().GetValue() == id })
+		isRescinded := func(o *mesos.Offer) bool { return o.GetId().GetValue() == id }
+		s.offers.list = slices.DeleteFunc(s.offers.list, isRescinded)
 	case scheduler.Event_SUBSCRIBED:
 		s.offers = offerQueue{}
 	case scheduler.Event_FAILURE: // the driver no longer relies on the states of the agent's tasks

@@ -174,7 +174,8 @@ func (t *Tally) countTerminalStatus(s *mesos.TaskStatus, in offers.Input, effect
 // message updates the message counters for one input to the master. It ignores inputs that are not messages.
 func (t *Tally) message(in offers.Input, effects []offers.Effect) {
 	if done, ok := in.(offers.Committed); ok && done.Err == nil && done.Op.GetRemoveAgent() != nil {
-		t.counts.Replaced += uint64(countPublished(effects, func(e *protocol.ViewEvent) bool { return e.GetAgentRemoved() != nil }))
+		removesAgent := func(e *protocol.ViewEvent) bool { return e.GetAgentRemoved() != nil }
+		t.counts.Replaced += uint64(countPublished(effects, removesAgent))
 	}
 	if name := messageName(in); name != "" {
 		t.counts.Messages[name]++
@@ -227,7 +228,8 @@ func countRemovedOffers(effects []offers.Effect, ids []*mesos.OfferID) uint64 {
 }
 
 func publishesTask(effects []offers.Effect, id string) bool {
-	return countPublished(effects, func(e *protocol.ViewEvent) bool { return e.GetTask().GetTask().GetTaskId().GetValue() == id }) > 0
+	isOwn := func(e *protocol.ViewEvent) bool { return e.GetTask().GetTask().GetTaskId().GetValue() == id }
+	return countPublished(effects, isOwn) > 0
 }
 
 func published(effects []offers.Effect) iter.Seq[*protocol.ViewEvent] {

@@ -53,7 +53,8 @@ func New(name, store string, seed [32]byte) *Driver {
 		name: name, store: store, source: rand.NewChaCha8(seed),
 		agents: agentDemand{wanted: idSets{}, changed: idSets{}},
 		tasks: taskSet{
-			agents: map[string]string{}, byAgent: idSets{}, unconfirmed: map[string]bool{}, launching: map[string]bool{},
+			agents: map[string]string{}, byAgent: idSets{},
+			unconfirmed: map[string]bool{}, launching: map[string]bool{},
 		},
 		evacuation: evacuations{byAgent: map[string]evacuation{}, changed: map[string]bool{}},
 		writes:     map[string]*registry.Entry{},
