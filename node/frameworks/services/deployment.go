@@ -146,8 +146,8 @@ func (s *Scheduler) startDeployment(now time.Time, p proposal, reason string) *D
 func (s *Scheduler) redefine(sv *Service, a *definition.App, images imageChoice) {
 	s.changed[sv.id] = true
 	if sv.App != a {
-		if a == nil || sv.App == nil || !sameConfig(sv.App, a) { // only an update that the restart has interrupted waits
-			delete(s.formerNodes, sv.id)
+		if a == nil || sv.App == nil || !sameConfig(sv.App, a) {
+			delete(s.formerNodes, sv.id) // only an update that a restart has interrupted waits for nodes
 		}
 		sv.markAbandoned(a)
 		s.emitHealthChecks(sv.App, a)

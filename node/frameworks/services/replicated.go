@@ -43,7 +43,8 @@ func (u updater) convergeReplicated() replicatedResult {
 	// While the service is steady, a status update can adjust these results without another census.
 	inTransition := len(c.outdated) + len(c.failing) + len(c.leaving) + len(c.stopping)
 	u.steady = inTransition == 0 && !u.inCanary() && c.countSlots() <= u.Active.Instances
-	u.unready = u.Active.Instances - c.idle.covering - countInstances(u.ready, c.current) - c.countCutOff() - len(c.exited)
+	ready := c.idle.covering + countInstances(u.ready, c.current)
+	u.unready = u.Active.Instances - ready - c.countCutOff() - len(c.exited)
 
 	// Rebalancing comes last, because it makes the service unsteady again.
 	if u.Rebalancing {
