@@ -42,7 +42,8 @@ func (env variables) with(name, value string) variables {
 // environment returns the variables of an app's task.
 func environment(a *definition.App, i *Instance, ports []taskPort) *mesos.Environment {
 	env := make(variables, 0, usualVariables).withCommon(a, i.Task)
-	env = env.withResources("MARATHON_APP_RESOURCE_", definition.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs})
+	amounts := definition.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs}
+	env = env.withResources("MARATHON_APP_RESOURCE_", amounts)
 	if a.Container != nil && a.Container.Type == definition.DockerContainer {
 		env = env.with("MARATHON_APP_DOCKER_IMAGE", a.Image())
 	}

@@ -201,7 +201,8 @@ func portsOf(from resource.Set, ports []uint64) (out resource.Set) {
 	for _, r := range offered.Proto() {
 		ranges := r.GetRanges().GetRange()
 		add(r, func(port uint64) bool {
-			return slices.ContainsFunc(ranges, func(v *mesos.Value_Range) bool { return v.GetBegin() <= port && port <= v.GetEnd() })
+			contains := func(v *mesos.Value_Range) bool { return v.GetBegin() <= port && port <= v.GetEnd() }
+			return slices.ContainsFunc(ranges, contains)
 		})
 	}
 	return out

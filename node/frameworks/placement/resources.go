@@ -83,7 +83,7 @@ func (o *Offer) take(a *definition.App, n need) (resource.Set, string) {
 	return part, "revocable " + short + "; see `muster node oversubscription`"
 }
 
-// hasPlainly reports whether ordinary, unreserved resources cover a need. Otherwise take has to decide, which allocates.
+// hasPlainly reports whether ordinary, unreserved resources cover a need. Otherwise take decides, which allocates.
 func (o *Offer) hasPlainly(a *definition.App, n need) bool {
 	unreserved := usable(o.free, a)[1]
 	return !a.Revocable && unreserved.Plain() && unreserved.Scalar(n.name) >= n.milli

@@ -210,7 +210,8 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 	candidates, waves := u.waveCandidates(byAgent), u.App.UpgradeStrategy.Rollout.AllWaves()
 	chosen, p := map[*Instance]bool{}, &u.global.wave
 	for _, w := range waves[:u.rollout.Wave+1] {
-		members := slices.DeleteFunc(slices.Clone(candidates), func(i *Instance) bool { return !u.isInWave(w, i.Agent) })
+		isOutside := func(i *Instance) bool { return !u.isInWave(w, i.Agent) }
+		members := slices.DeleteFunc(slices.Clone(candidates), isOutside)
 		p.size, p.ready = (len(members)*w.Percent+99)/100, 0
 		missing := p.size
 		for _, i := range members {

@@ -178,7 +178,8 @@ func (a *API) publishInstance(e services.Event) {
 		a.events.addLazily(e.Type, i.Service, func() map[string]any {
 			return map[string]any{
 				"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": message, "appId": i.Service,
-				"host": i.Host, "ipAddresses": addressesOf(i.Addresses), "ports": hostPorts(i.Ports), "version": i.Version,
+				"host": i.Host, "ipAddresses": addressesOf(i.Addresses), "ports": hostPorts(i.Ports),
+				"version": i.Version,
 			}
 		})
 		a.publishCondition(i, "")

@@ -8,7 +8,9 @@ import (
 
 func TestEventsWithoutReaderAreNotBuilt(t *testing.T) {
 	api := New(nil, Config{})
-	i := &services.EventInstance{Service: "/web", Task: "web.instance-1._app.1", State: "TASK_RUNNING", Healthy: new(true)}
+	i := &services.EventInstance{
+		Service: "/web", Task: "web.instance-1._app.1", State: "TASK_RUNNING", Healthy: new(true),
+	}
 	list := []services.Event{
 		{Type: "status_update_event", Instance: i}, {Type: "health_status_changed_event", Instance: i},
 	}
