@@ -197,6 +197,9 @@ func TestRolloutEventVisitsOnlyItsNodes(t *testing.T) {
 					}
 				}
 			}
+			if len(f.s.unsettled) > 0 {
+				t.Errorf("%s: Degraded still examines the service after the %s", name, phase)
+			}
 			if visits > 15*nodes {
 				t.Errorf("%s: the %s has visited each node %d times, want at most 15", name, phase, visits/nodes)
 			}

@@ -299,6 +299,7 @@ func (u updater) removeEnded() bool {
 	u.storage.Unregister(u.volume)
 	delete(u.starting, u.id)
 	delete(u.globals, u.id)
+	delete(u.unsettled, u.id)
 	delete(u.occupancies, u.id)
 	delete(u.autoscaled, u.id)
 	delete(u.rebalancing, u.id)

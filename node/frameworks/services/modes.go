@@ -18,6 +18,7 @@ type modes struct {
 	globals     map[string]bool
 	autoscaled  map[string]bool
 	rebalancing map[string]bool
+	unsettled   map[string]bool // the global services that Degraded has to examine; may be nil
 
 	agentPoll driver.Ticker
 	pullPoll  driver.Ticker
@@ -47,7 +48,7 @@ func (sv *Service) modeStatus(now time.Time) ModeStatus {
 // Degraded returns the global services that cannot start or be updated on a node, and the autoscaled ones that need
 // more than their maximum, sorted by ID.
 func (s *Scheduler) Degraded() (out []driver.Problem) {
-	for id := range s.globals {
+	for id := range s.unsettled {
 		sv := s.services[id]
 		if reason := cmp.Or(sv.rolloutProblem(), sv.global.describeUnresolved()); reason != "" {
 			out = append(out, driver.Problem{ID: id, Reason: reason})
@@ -64,6 +65,17 @@ func (s *Scheduler) Degraded() (out []driver.Problem) {
 	out = append(out, s.storage.DegradedVolumes()...)
 	slices.SortFunc(out, func(a, b driver.Problem) int { return strings.Compare(a.ID, b.ID) })
 	return out
+}
+
+// trackUnsettled must be called after each reconciliation. Degraded runs after each event, so it skips the services
+// that wait for nothing.
+func (sv *Service) trackUnsettled() {
+	waits := sv.refusals != nil || sv.inRollout() || (sv.global != nil && len(sv.global.unresolved) > 0)
+	if waits && sv.globals[sv.id] {
+		setKey(&sv.unsettled, sv.id, true)
+	} else {
+		delete(sv.unsettled, sv.id)
+	}
 }
 
 // armPolls runs the periodic work of global services, autoscaled services and advance pulls while there are any.

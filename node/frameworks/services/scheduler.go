@@ -179,6 +179,7 @@ func (s *Scheduler) settle(now time.Time) {
 				u.converge()
 				s.quotas.recordUsage(sv)
 				u.narrowScope()
+				u.trackUnsettled()
 				u.markStable()
 				u.concludeTrial()
 				s.stir(sv.deployment)
