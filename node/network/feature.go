@@ -128,7 +128,6 @@ func New(cfg Config) (*Feature, error) {
 		Local: f.Local, Locator: cfg.Locator, Dial: f.dialNetworkMap, Log: f.cfg.Log,
 		Ingress: f.cfg.Node.IngressNode, SharesNetwork: cfg.Machine.SharesNetwork,
 		InQuorum: cfg.Peers.InQuorum, HasTenants: cfg.Users.WhenDeployerLimited(),
-		RunsNoTasks: cfg.Node.Role == registry.RoleVoter,
 	}
 	if f.cfg.Machine.ClusterNetwork {
 		follow.Report, follow.InQuorum = f.networkReport, f.inQuorum
@@ -187,7 +186,7 @@ func (f *Feature) Map() *netmap.Map {
 // Lead builds the network map during a term.
 func (f *Feature) Lead(t *feature.Term) {
 	t.OnCommit(f.leader.ObserveCommit)
-	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.follower.newestMap()) })
+	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.Local.FromLeader()) })
 }
 
 // Invalidate makes the leader recheck the inputs of the map. Call it periodically, because some send no notification.

@@ -36,7 +36,6 @@ type FollowerConfig struct {
 	Ingress bool // whether the node runs the ingress proxy
 
 	SharesNetwork bool // see Machine.SharesNetwork
-	RunsNoTasks   bool // see mayBatch
 
 	// Report returns the network configuration that the node reports to the leader, and a channel that is closed when
 	// it may have changed. Report is nil if the node does not take part in the cluster network.
@@ -73,7 +72,6 @@ type Follower struct {
 	status     FollowerStatus
 	replicated *netmap.Map                   // as the leader has sent it
 	table      *replica.Table                // the entries of replicated
-	batch      replica.Entries               // later changes of replicated; see mayBatch
 	lookedUp   *netmap.Map                   // the voters' responses; see publish
 	presented  map[netmap.NodeID]signedEntry // see AcceptEntry
 }

@@ -43,7 +43,6 @@ type receivedMap struct {
 
 	state    updateState
 	deadline <-chan time.Time // set only in catchUpDelayed and awaitingEntries
-	batchDue <-chan time.Time // set while Follower.batch has changes that m lacks
 }
 
 // delayPublishing enters a state that ends after d. If r is already in that state, it keeps its deadline.
@@ -60,8 +59,8 @@ func (r *receivedMap) markPublished() {
 }
 
 // applyUpdates applies the updates of one connection. Each update is relative to the previous one, so all of them are
-// applied to the received map, either immediately or in a batch. The publishing of that map to the rest of the node can
-// be delayed too. When the connection closes, a batch is published, but a map whose publishing is delayed is discarded.
+// applied to the received map immediately. Only the publishing of that map to the rest of the node can be delayed. A
+// map that is still unpublished when the connection closes is discarded.
 func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, mayDelayCatchUp bool) error {
 	r := receivedMap{state: awaitingFirstUpdate, mayDelayCatchUp: mayDelayCatchUp}
 	r.m, r.table = f.replica()
@@ -69,13 +68,9 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, mayD
 	for {
 		select {
 		case <-ctx.Done():
-			return errors.Join(ctx.Err(), f.applyBatch(&r)) // workers without a leader query this node's map
+			return ctx.Err()
 		case <-r.deadline:
 			r.markPublished()
-		case <-r.batchDue:
-			if err := f.applyBatch(&r); err != nil {
-				return err
-			}
 		case u := <-updates:
 			if err := f.receiveUpdate(&r, u); err != nil {
 				return err
@@ -92,14 +87,6 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, mayD
 
 // receiveUpdate applies u to r, and moves r to its next state.
 func (f *Follower) receiveUpdate(r *receivedMap, u update) error {
-	if f.mayBatch(r, u) {
-		f.addToBatch(r, u.Entries)
-		return nil
-	}
-	if err := f.applyBatch(r); err != nil {
-		return err
-	}
-
 	before := r.table
 	changes, err := r.apply(u)
 	if err != nil {

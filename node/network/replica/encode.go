@@ -30,8 +30,8 @@ func ServiceKey(name string) string { return serviceKeys + name }
 // BackendKey returns the key of a backend's entry.
 func BackendKey(service, task string) string { return backendKeys + service + "/" + task }
 
-// ServiceOfBackend returns the name of the service in a BackendKey, or "" for any other key.
-func ServiceOfBackend(key string) string {
+// serviceOfBackend returns the name of the service in a BackendKey, or "" for any other key.
+func serviceOfBackend(key string) string {
 	rest, isBackend := strings.CutPrefix(key, backendKeys)
 	if !isBackend {
 		return ""
@@ -66,7 +66,7 @@ func (t *Table) CanWaitReplacing(u Update, self netmap.NodeID, replaced func(key
 		if isNode && id != string(self) && !isDeletion(value) {
 			continue
 		}
-		service := ServiceOfBackend(key)
+		service := serviceOfBackend(key)
 		if service == "" || replaced(key).Urgent() || t.Entry(ServiceKey(service)).Urgent() {
 			return false
 		}
