@@ -14,7 +14,7 @@ type Cache struct {
 	fragments map[*workload]*fragment
 }
 
-// fragment is what a node holds of a large service because it runs at the site: the site's backends and a small sample.
+// fragment is what a node holds of a large service because it runs at the site: the site's backends and a sample.
 // With global services, fragments are most of a selection, and an update changes only a few of them.
 type fragment struct {
 	entries replica.Part // without those of nodes
@@ -82,7 +82,7 @@ func (s *selector) buildFragment(f *fragment, w *workload) {
 		b.addEntry(t.entry)
 	}
 	b.addEntry(w.entry)
-	b.addSmallSample(w)
+	b.addSample(w) // b has no site, because a site that is not split has no pools
 
 	*f = fragment{entries: f.entries[:0], nodes: f.nodes[:0], spares: b.scope.Spares[w.name], reads: f.reads[:0]}
 	f.nodes = append(f.nodes, b.nodes...)
@@ -95,6 +95,7 @@ func (s *selector) buildFragment(f *fragment, w *workload) {
 }
 
 func (s *selector) addFragment(f *fragment, w *workload) {
+	s.services[w] = true
 	s.scope.Services[w.name] = w.coverage
 	for _, e := range f.entries {
 		s.addEntry(e)

@@ -41,7 +41,6 @@ const (
 	servicePools              // a large service: its pools at the site, or in the cluster
 	sparePools                // a pool: the pool of its tasks outside the site
 	poolTasks                 // a pool: the tasks of a cell
-	subcellTasks              // a pool: the tasks of a subcell
 	inDomain                  // a domain: the services directly in it
 	belowDomain               // a domain: the services at any depth
 	usedTLDs                  // a domain: its entry in netmap.Scope.TLDs

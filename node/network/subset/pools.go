@@ -1,7 +1,6 @@
 package subset
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,9 +11,6 @@ import (
 // maxPortSets limits the sets of virtual ports that get their own pools. There are two during an update that changes a
 // port, but one for each task if the ports are random.
 const maxPortSets = 8
-
-// subcells is the number of parts of each cell of a cluster-wide pool. See addSmallSample.
-const subcells = 8
 
 func (w *workload) hasPoolsByPorts() bool { return w.large && len(w.portSets) <= maxPortSets }
 
@@ -51,10 +47,6 @@ func newPool(name string, listedIn topicKey) *pool {
 
 func (p *pool) cellTopic(cell uint32) topicKey {
 	return topicKey{kind: poolTasks, of: p.name, cell: cell}
-}
-
-func (p *pool) subcellTopic(subcell uint32) topicKey {
-	return topicKey{kind: subcellTasks, of: p.name, cell: subcell}
 }
 
 // isClusterWide is false for the pool of a site and for a spare pool.
@@ -101,7 +93,7 @@ func (x *Index) addToPool(p *pool, t *task) {
 	}
 	p.nodes.Add(t.Node, 1)
 	if p.cells > 0 {
-		x.editCells(p, t, (*list).addTask)
+		x.editCell(p, t).addTask(t)
 	}
 	for site, spare := range p.spares {
 		if t.host.Site != site {
@@ -116,22 +108,17 @@ func (x *Index) removeFromPool(p *pool, t *task) {
 	}
 	p.nodes.Add(t.Node, -1)
 	if p.cells > 0 {
-		x.editCells(p, t, (*list).removeTask)
+		x.editCell(p, t).removeTask(t)
 	}
 	for _, spare := range p.spares {
 		x.removeFromPool(spare, t)
 	}
 }
 
-// editCells adds a task to its cell and subcell, or removes it.
-func (x *Index) editCells(p *pool, t *task, change func(*list, *task)) {
-	subcell := t.Node.Cell(p.cells * subcells)
-	cell := subcell % p.cells
+func (x *Index) editCell(p *pool, t *task) *list {
+	cell := t.Node.Cell(p.cells)
 	p.editedCells.Add(cell)
-	change(x.editMembers(p.cellTopic(cell)), t)
-	if p.isClusterWide() {
-		change(x.editMembers(p.subcellTopic(subcell)), t)
-	}
+	return x.editMembers(p.cellTopic(cell))
 }
 
 // updatePool adapts a pool's cells and spare pools to its members.
@@ -156,7 +143,7 @@ func (x *Index) resizePool(p *pool, nodes int) {
 		l.pools.Remove(p)
 		l.digest -= p.digest()
 		for _, t := range p.members.Items() {
-			x.editCells(p, t, (*list).removeTask)
+			x.editCell(p, t).removeTask(t)
 		}
 	}
 	p.cells = cells
@@ -164,7 +151,7 @@ func (x *Index) resizePool(p *pool, nodes int) {
 		l.pools.Add(p)
 		l.digest += p.digest()
 		for _, t := range p.members.Items() {
-			x.editCells(p, t, (*list).addTask)
+			x.editCell(p, t).addTask(t)
 		}
 	}
 }
@@ -234,33 +221,6 @@ func (s *selector) addCell(w *workload, p *pool) {
 	if only, ok := onlySite(tasks); ok && p.isClusterWide() {
 		s.addSpares(w, topicKey{kind: sparePools, of: p.name, site: only})
 	}
-}
-
-// addSmallSample adds a part of what addSample would: just enough subcells of each pool to survive the loss of a site.
-// It is for a service that runs at the site, and that no local task has requested.
-func (s *selector) addSmallSample(w *workload) {
-	for _, p := range s.read(topicKey{kind: servicePools, of: w.name}).pools.Items() {
-		if !s.addSubcells(p) {
-			s.addCell(w, p)
-		}
-	}
-}
-
-// addSubcells adds subcells of the local cell until they span two sites. It returns false if the whole cell does not.
-func (s *selector) addSubcells(p *pool) bool {
-	total := p.cells * subcells
-	var first *task
-	for i := range uint32(subcells) {
-		tasks := s.read(p.subcellTopic((s.slot + i*p.cells) % total)).tasks.Items()
-		s.addTasks(tasks...)
-		for _, t := range tasks {
-			first = cmp.Or(first, t)
-			if t.host == nil || t.host.Site != first.host.Site {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 func (s *selector) addSpares(w *workload, listedIn topicKey) {

@@ -52,28 +52,23 @@ func TestSampleAtOneSiteFollowsItsFutureSpares(t *testing.T) {
 	}
 }
 
-func TestServiceAtTheSiteHasASmallSampleUntilItIsRequested(t *testing.T) {
-	const nodes, siteSize = 1000, 5
+func TestGlobalServiceAdmitsItsGlobalClientWithoutAFetch(t *testing.T) {
+	const nodes = 200
 	m := newMap(nodes, 1)
-	name := addService(m, "/logs", rand.Perm(nodes)...).Name
-	x, elsewhere := indexOf(t, m), 0
-	for i := siteSize; i < nodes; i += 10 {
-		small := decode(t, nodeID(i), mustSelect(t, x, nodeID(i)).Entries())
-		requested := mustSelect(t, x, nodeID(i), netmap.NameKey(name))
-		full := decode(t, nodeID(i), requested.Entries()).Services[name].Backends
-		sites := map[string]bool{}
-		for _, b := range small.Services[name].Backends {
-			sites[m.Nodes[b.Node].Site] = true
-			if !slices.ContainsFunc(full, func(other netmap.Backend) bool { return other.Task == b.Task }) {
-				t.Errorf("%s loses the backend %s when it requests the service", nodeID(i), b.Task)
-			}
+	client := addService(m, "/client", rand.Perm(nodes)...)
+	server := addService(m, "/server", rand.Perm(nodes)...)
+	client.Allowed = true
+	server.AllowFrom = []string{client.ID}
+	x, self := indexOf(t, m), nodeID(100)
+
+	part := decode(t, self, mustSelect(t, x, self, netmap.NameKey(server.Name)).Entries())
+	for _, b := range part.Services[server.Name].Backends {
+		if slices.Contains(voters, b.Node) { // a voter has the whole map
+			continue
 		}
-		if len(sites) < 2 || len(full) < netmap.CellSize/2 {
-			t.Errorf("%s has backends at %d sites, and %d backends after a request", nodeID(i), len(sites), len(full))
+		known := decode(t, b.Node, mustSelect(t, x, b.Node).Entries()).Services[client.Name].Backends
+		if !slices.ContainsFunc(known, func(c netmap.Backend) bool { return c.Node == self }) {
+			t.Errorf("the server on %s does not know the client on %s", b.Node, self)
 		}
-		elsewhere += len(small.Services[name].Backends) - siteSize
-	}
-	if mean := float64(elsewhere) / (nodes / 10); mean > 6 {
-		t.Errorf("a worker holds %.1f backends of other sites, want at most 6", mean)
 	}
 }

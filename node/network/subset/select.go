@@ -61,7 +61,7 @@ type selector struct {
 	scope         netmap.Scope
 	topics        []Topic
 	nodes         []*node
-	services      map[*workload]bool // those that addService has added
+	services      map[*workload]bool // those whose backends or sample have been added
 	paths         map[pathUse]bool
 	handled       map[netmap.Key]bool
 	hosts         map[string]bool
