@@ -87,3 +87,23 @@ func TestUpdatedIndexEqualsNewIndex(t *testing.T) {
 		m, old = next, want
 	}
 }
+
+func TestFirstTaskAtASiteIsUrgentIfItsServiceHasAccessRules(t *testing.T) {
+	for _, allowFrom := range [][]string{nil, {"/client"}} {
+		build := func(nodes ...int) *netmap.Map {
+			m := newMap(200, 1)
+			addService(m, "/server", nodes...).AllowFrom = allowFrom
+			return m
+		}
+		elsewhere := rand.Perm(100)
+		m, next := build(elsewhere...), build(append(elsewhere, 150)...)
+		x := indexOf(t, m)
+		topics := mustSelect(t, x, nodeID(151)).Topics
+
+		changed := x.Apply(replica.Compare(m, next), tableOf(t, next), voters)
+		urgent := slices.ContainsFunc(topics, func(topic Topic) bool { return changed[topic] })
+		if want := allowFrom != nil; urgent != want {
+			t.Errorf("allowFrom %v: urgent for another node of the site = %v, want %v", allowFrom, urgent, want)
+		}
+	}
+}

@@ -104,6 +104,7 @@ func (x *Index) listTask(t *task) {
 		t.site = x.editMembers(topicKey{kind: siteNodes, site: site})
 		if t.site.workloads.Add(w) {
 			t.site.digest += hash(w.workloadID)
+			t.site.urgent = t.site.urgent || w.isUrgent() // the site's nodes do not read serviceAtSite yet
 		}
 		return
 	}
