@@ -106,6 +106,7 @@ func (u updater) newShortlist(round, pending int) shortlist {
 			length *= listGrowth
 		}
 	}
+	u.refreshOccupiedNodes()
 	r := placer{Service: u.Service, now: u.now}.request(u.Active, 0, false)
 	best := r.BestNodes(u.now, u.candidateNodes, length)
 	if len(best) == 0 { // the refusals of all nodes explain why
@@ -125,6 +126,19 @@ func (u updater) newShortlist(round, pending int) shortlist {
 	return l
 }
 
+// refreshOccupiedNodes updates the cached labels of the nodes that run the service. Constraints count those labels,
+// but a shortlist rarely requests the offers that would report them.
+func (sv *Service) refreshOccupiedNodes() {
+	if len(sv.Active.Constraints) == 0 {
+		return
+	}
+	for agent := range sv.placed.OnAgent {
+		if m := sv.agentTable.ByID[agent]; m.State == agents.Active && sv.agents[agent] != m.Node {
+			sv.recordOfferedNode(m.Node)
+		}
+	}
+}
+
 // candidateNodes yields the nodes that are in service. Each call continues where the last one has stopped, so that
 // equally good nodes take turns.
 func (s *state) candidateNodes(yield func(*placement.Node) bool) {
@@ -140,14 +154,14 @@ func (s *state) candidateNodes(yield func(*placement.Node) bool) {
 	}
 }
 
-// unseenAgents returns the agents without an offer so far, if the service has a GROUP_BY constraint. Only offers tell
-// it which groups exist.
+// unseenAgents returns the agents without an offer since their last change, if the service has a GROUP_BY constraint.
+// Only offers tell it which groups exist.
 func (sv *Service) unseenAgents() (unseen []string) {
 	if !slices.ContainsFunc(sv.Active.Constraints, func(c definition.Constraint) bool { return c[1] == "GROUP_BY" }) {
 		return nil
 	}
 	for agent, m := range sv.agentTable.ByID {
-		if sv.agents[agent] == nil && m.State == agents.Active {
+		if seen := sv.agents[agent]; m.State == agents.Active && (seen == nil || !seen.Equal(m.Node)) {
 			unseen = append(unseen, agent)
 		}
 	}

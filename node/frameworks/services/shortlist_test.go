@@ -5,6 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+	"muster/offers/registry"
 )
 
 // newLargeWorld returns a world with 200 nodes.
@@ -98,6 +104,74 @@ func TestRestartRequestsOfferOfItsOwnNode(t *testing.T) {
 		w.perform("is web#1 RUNNING", "wait 1m", "is web#1 FAILED", "wait 1100ms")
 		if hosts, _ := w.wantedHosts("/web"); !slices.Contains(hosts, "n150") || len(hosts) > most {
 			t.Errorf("the service requests the offers of %q, want n150 among at most %d", hosts, most)
+		}
+	}
+}
+
+// changeAgent replaces the record of a host's agent, and leaves the others as they are.
+func (w *world) changeAgent(host string, change func(*registry.Agent)) {
+	w.members = slices.Clone(w.members)
+	for n, a := range w.members {
+		if a.GetInfo().GetHostname() == host {
+			w.members[n] = proto.CloneOf(a)
+			change(w.members[n])
+		}
+	}
+}
+
+func (w *world) setRack(rack string, hosts ...string) {
+	label := &mesos.Attribute{Name: new("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &rack}}
+	for _, host := range hosts {
+		w.changeAgent(host, func(a *registry.Agent) { a.Info.Attributes = []*mesos.Attribute{label} })
+	}
+}
+
+// offerWithLabels sends one batch of offers that have the attributes of the agents' records.
+func (w *world) offerWithLabels(hosts ...string) {
+	batch := &scheduler.Event_Offers{}
+	for _, a := range w.members {
+		if host := a.GetInfo().GetHostname(); slices.Contains(hosts, host) {
+			o := w.offered([]string{"offer", host, roomyOffer})[0]
+			o.Attributes = a.GetInfo().GetAttributes()
+			batch.Offers = append(batch.Offers, o)
+		}
+	}
+	w.handle(&scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: batch})
+	w.take()
+}
+
+// In each case, the first instance runs on n0, and only n199 is in another rack when the second one starts.
+func TestShortlistUsesCurrentLabelsForConstraints(t *testing.T) {
+	const unique, groupBy = `[["rack","UNIQUE"]]`, `[["rack","GROUP_BY"]]`
+	for name, c := range map[string]struct {
+		before, after       string // the constraints
+		firstRack, lastRack string // of n0 and n199 at first
+		failover            bool
+	}{
+		"the instance's node is relabelled":        {unique, unique, "c", "b", false},
+		"a constraint is added under a new leader": {"[]", unique, "a", "b", true},
+		"another node is relabelled":               {groupBy, groupBy, "a", "a", false},
+	} {
+		w, hosts := newLargeWorld(t), numberedHosts(200)
+		w.setRack("a", hosts...)
+		w.setRack(c.firstRack, "n0")
+		w.setRack(c.lastRack, "n199")
+		w.perform(`run :: {"id":"/web","cmd":"x","constraints":` + c.before + `}`)
+		w.offerWithLabels("n0")
+		w.offerWithLabels(hosts...)
+		w.perform("is web#1 RUNNING", "wait 1m")
+
+		w.setRack("a", "n0")
+		w.setRack("b", "n199")
+		if c.failover {
+			w.perform("lead", "is web#1 RUNNING")
+		}
+		w.s.nextCandidate = 0 // the turn of n199 comes last
+		w.perform(`change /web :: {"instances":2,"constraints":` + c.after + `}`)
+		wanted, _ := w.wantedHosts("/web")
+		w.offerWithLabels(wanted...)
+		if got := w.agents[w.ids["web#2"]]; got != "agent-n199" {
+			t.Errorf("%s: the second instance has started on %q, want n199", name, got)
 		}
 	}
 }
