@@ -34,6 +34,7 @@ func (s *Scheduler) pollAgents() {
 
 // markAgentChanged adds an agent to the next reconciliation of the global services.
 func (s *state) markAgentChanged(agent string) {
+	s.agentChanges++
 	for id := range s.globals {
 		if sv := s.services[id]; sv.inRollout() { // the wave may have other members now
 			sv.scope = scope{}

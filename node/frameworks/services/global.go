@@ -32,6 +32,7 @@ type globalState struct {
 	staleValues  map[string]bool // the agents whose NodeValues have changed
 	outOfScope   int             // number of instances that were not visited
 	slots        []*slot         // those that were visited, until narrowScope has read them
+	agentChanges int             // state.agentChanges at the start
 	basis        scopeBasis
 	images       placement.ImageSupport
 	predecessors map[string]*Instance // the result of that method
@@ -75,6 +76,7 @@ func (u updater) convergeGlobal() {
 	u.agentTable.Refresh()
 	g := u.enterScope()
 	u.global = g
+	g.agentChanges = u.agentChanges
 	u.skippedAgents = u.agentTable.Unresponsive()
 	nodes, instances := u.nodesInScope(), u.instancesInScope()
 	g.outOfScope = len(u.Instances) - len(instances)

@@ -170,6 +170,11 @@ func (u updater) narrowScope() {
 		*sc = scope{}
 		return
 	}
+	if g.agentChanges != u.agentChanges { // a later step has read the agents again, as each pull does
+		*sc = scope{}
+		u.changed[u.id] = true
+		return
+	}
 
 	next := map[string]bool{}
 	for agent := range sc.agents {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/offers/mesos/scheduler"
+	"muster/offers/registry"
 )
 
 func TestGlobalServiceVisitsOnlyNodesThatNeedAttention(t *testing.T) {
@@ -51,5 +52,27 @@ func TestGlobalServiceDoesNotVisitReadyInstancesOnUnresponsiveNodes(t *testing.T
 	}
 	if got, want := sv.globalStatus(w.now).Message, "not responding: a, c"; !strings.Contains(got, want) {
 		t.Errorf("the status %q lacks %q", got, want)
+	}
+}
+
+// The replicated state changes concurrently, so any read of the agents can be the first to show a change.
+func TestGlobalServiceNoticesNodeChangeDuringReconciliation(t *testing.T) {
+	for unchangedReads := range 10 {
+		f := newGlobalFleet(t, 0, imageField+`"constraints":[["rack","UNLIKE","retired"]],`+byHalves)
+		f.perform("nodes a b", "wait 2s", "offer a,b"+fleetOffer, "is g#1 g#2 RUNNING", `change /g :: {"cmd":"1"}`,
+			"pulled a", "is g#1 KILLED", "offer a"+fleetOffer, "is g#3 RUNNING", "wait 20s", "pulled b :: timeout")
+
+		before, reads := f.members, 0
+		f.setRack("retired", "a")
+		f.cluster.Agents = func() []*registry.Agent {
+			reads++
+			if reads <= unchangedReads {
+				return before
+			}
+			return f.members
+		}
+		if got := f.perform("wait 25s"); !strings.Contains(got, "kill g#3") {
+			t.Errorf("after %d reads: the instance on the retired node was kept:\n%s", unchangedReads, got)
+		}
 	}
 }

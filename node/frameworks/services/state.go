@@ -37,6 +37,7 @@ type state struct {
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 	evictAbove      int                        // size of agents that triggers evictGoneAgents
 	agentTable      *agents.Table
+	agentChanges    int                   // counts the calls of markAgentChanged
 	nextCandidate   int                   // see candidateNodes
 	occupancies     map[string]*occupancy // by service ID
 	obstacleFinder  placement.ObstacleFinder
