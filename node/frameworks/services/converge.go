@@ -52,7 +52,7 @@ func (sv *Service) stage() stage {
 //   - It decides from the stored state alone. Only moves and waves store their progress. It can therefore run after
 //     any event, and under a new leader.
 //   - A step that invalidates the result marks the service as changed. Scheduler.settle then calls converge again,
-//     before any offer is used.
+//     before any offer is used. Only changes that leave the open slots valid may wait; see convergeSoon.
 //   - A slot whose volumes are being switched by a move is never left open.
 func (u updater) converge() {
 	defer u.quarantineOnPanic()
@@ -129,7 +129,7 @@ func (u updater) refreshInputs() {
 	// This fact must outlast the settings from which it follows.
 	u.recordTenant()
 
-	// A global service visits only the nodes in its scope, which holds as long as the inputs common to all nodes stay
+	// A service visits only the instances in its scope, which holds as long as the inputs common to all of them stay
 	// the same. neverHealthy is one of them, and pruneLayers is the first step that uses the scope.
 	u.updateNeverHealthy()
 	u.widenScope()
