@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/instance"
+	"muster/offers/mesos"
+	"muster/offers/registry"
 )
 
 const fleetOffer = " cpus:4;mem:4096;disk:1000;ports:[31000-32000]"
@@ -157,15 +159,50 @@ var fleetShapes = map[string]string{
 	"waves": imageField + checkField + byWaves,
 }
 
+// stepWithNodeChanges is like step, but sometimes changes a single node, or the leader, first.
+func (f *globalFleet) stepWithNodeChanges(random *rand.Rand) {
+	host := f.hosts[random.IntN(len(f.hosts))]
+	switch n := random.IntN(1000); {
+	case n < 3:
+		f.setRack("retired", host)
+		f.wait(2)
+	case n < 6:
+		f.changeAgent(host, func(a *registry.Agent) { a.Deactivated = new(true) })
+		f.wait(2)
+	case n < 9:
+		f.changeAgent(host, func(a *registry.Agent) { a.DrainInfo = &mesos.DrainInfo{} })
+		f.run("drain " + host)
+		f.wait(2)
+	case n < 12:
+		f.run("maintain " + host)
+	case n < 13:
+		f.run("lead")
+		for _, host := range f.hosts {
+			if task, i := f.taskOn(host); i != nil && i.Running() {
+				f.run("is " + task + " RUNNING")
+			}
+		}
+	}
+	f.step(random)
+}
+
 func TestBacklogDecidesLikeVisitingAllNodes(t *testing.T) {
+	compareWithVisitingAllNodes(t, "", (*globalFleet).step)
+}
+
+func TestBacklogFollowsChangesOfSingleNodes(t *testing.T) {
+	compareWithVisitingAllNodes(t, `"constraints":[["rack","UNLIKE","retired"]],`, (*globalFleet).stepWithNodeChanges)
+}
+
+func compareWithVisitingAllNodes(t *testing.T, moreFields string, step func(*globalFleet, *rand.Rand)) {
 	for name, fields := range fleetShapes {
 		for seed := range uint64(2) {
-			scoped, full := newGlobalFleet(t, 30, fields), newGlobalFleet(t, 30, fields)
+			scoped, full := newGlobalFleet(t, 30, moreFields+fields), newGlobalFleet(t, 30, moreFields+fields)
 			full.visitsAll = true
 			a, b := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 1))
 			for n := range 2000 {
-				scoped.step(a)
-				full.step(b)
+				step(scoped, a)
+				step(full, b)
 				if !slices.Equal(scoped.log, full.log) {
 					t.Fatalf("%s, seed %d, step %d: got\n%s\nwant\n%s", name, seed, n, scoped.log, full.log)
 				}
