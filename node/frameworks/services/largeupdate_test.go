@@ -76,3 +76,17 @@ func TestLargeReplicatedUpdateKeepsItsLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestReturnedInstanceIsNotReplacedWhileStatusesAreBatched(t *testing.T) {
+	w := newWorld(t)
+	w.perform(`run :: {"id":"/web","cmd":"x","cpus":0.01,"mem":1,"instances":250,`+
+		`"unreachableStrategy":{"inactiveAfterSeconds":10,"expungeAfterSeconds":30}}`, "offer a "+roomyOffer)
+	w.finishTransitions()
+	all := strings.Join(w.namesWhere(func(*Instance) bool { return true }), " ")
+	w.perform("wait 1m", "is "+all+" UNREACHABLE", "wait 15s")
+
+	got := w.perform("is web#1 RUNNING", "offer b "+roomyOffer)
+	if launches := strings.Count(got, "launch"); launches != 249 {
+		t.Errorf("%d replacements were launched, want 249", launches)
+	}
+}

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"slices"
 	"time"
 
 	"muster/node/frameworks/definition"
@@ -220,6 +221,9 @@ func (u updater) noteProgress(before, i *Instance) {
 		if u.unready > 0 {
 			return
 		}
+	}
+	if before.CutOff() && !i.CutOff() { // an offer may arrive before the reconciliation, and must not replace it
+		u.open = slices.DeleteFunc(u.open, func(sl *slot) bool { return sl.index == i.Index })
 	}
 	u.convergeSoon(u.now)
 }
