@@ -42,15 +42,24 @@ func (r *rig) measureRollout(ctx context.Context, change rollout) error {
 		return errors.Join(rolloutErr, err)
 	}
 
+	started := 0.0
+	for _, state := range taskStates {
+		n := after[state] - before[state]
+		started += n
+		if n != 0 && state != "running" {
+			r.record("tasks-"+state, n, "")
+		}
+	}
+
 	instances := 0.0
 	for _, n := range change.instances {
 		instances += float64(n)
 	}
 	if rolloutErr != nil {
-		instances = min(instances, after-before)
+		instances = min(instances, started)
 	}
 	r.record("instances", instances, "")
-	r.record("started-tasks", after-before, "")
+	r.record("started-tasks", started, "")
 	if instances <= 0 {
 		return rolloutErr
 	}
@@ -68,24 +77,28 @@ func (r *rig) recordCosts(instances float64) error {
 	return r.recordParts(instances)
 }
 
-// countTasks returns the number of tasks that the leader has seen running or terminating.
-func (r *rig) countTasks(ctx context.Context) (count float64, err error) {
+// taskStates are the states of the tasks that count as started.
+var taskStates = []string{
+	"running", "killing", "finished", "failed", "killed", "lost", "error", "dropped", "gone", "unreachable",
+}
+
+// countTasks returns the leader's number of tasks in each of the taskStates.
+func (r *rig) countTasks(ctx context.Context) (map[string]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	leader, _, err := r.leader(ctx)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	var metrics map[string]float64
 	if err := r.getJSON(ctx, leader.API(), "/metrics/snapshot", &metrics); err != nil {
-		return 0, err
+		return nil, err
 	}
-	for _, state := range []string{
-		"running", "killing", "finished", "failed", "killed", "lost", "error", "dropped", "gone", "unreachable",
-	} {
-		count += metrics["master/tasks_"+state]
+	counts := map[string]float64{}
+	for _, state := range taskStates {
+		counts[state] = metrics["master/tasks_"+state]
 	}
-	return count, nil
+	return counts, nil
 }
 
 func (r *rig) checkDeployed(ctx context.Context) error {
@@ -112,14 +125,20 @@ func (r *rig) checkMap(ctx context.Context, instances map[string]int) error {
 		return err
 	}
 
-	complete := 0
+	complete, example := 0, ""
 	for _, s := range list.Services {
-		if want, ok := instances[s.ID]; ok && s.Ready == want && len(s.Backends) == want {
+		want, ok := instances[s.ID]
+		if !ok {
+			continue
+		}
+		if s.Ready == want && len(s.Backends) == want {
 			complete++
+		} else {
+			example = fmt.Sprintf("; %s has %d of %d, and %d are ready", s.ID, len(s.Backends), want, s.Ready)
 		}
 	}
 	if complete < len(instances) {
-		return fmt.Errorf("the network map has all instances of %d of %d services", complete, len(instances))
+		return fmt.Errorf("the network map has all instances of %d of %d services%s", complete, len(instances), example)
 	}
 	return nil
 }
