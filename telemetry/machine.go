@@ -1,15 +1,15 @@
 package telemetry
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"muster/telemetry/kernelfile"
 )
 
 // Machine holds the capacity and usage of the whole machine, including processes that are not tasks.
@@ -27,20 +27,22 @@ func ReadMachine(cpus []int) (Machine, error) { return readMachine("/proc", cpus
 
 func readMachine(proc string, cpus []int) (Machine, error) {
 	m := Machine{At: time.Now()}
-	stat, err := os.ReadFile(filepath.Join(proc, "stat"))
+	stat, err := kernelfile.Read(filepath.Join(proc, "stat"))
 	if err != nil {
 		return m, fmt.Errorf("read machine usage: %w", err)
 	}
-	if err := m.readCPUs(string(stat), cpus); err != nil {
+	if err := m.readCPUs(stat, cpus); err != nil {
 		return m, fmt.Errorf("read %s/stat: %w", proc, err)
 	}
-	f, err := os.Open(filepath.Join(proc, "meminfo"))
+	meminfo, err := kernelfile.Read(filepath.Join(proc, "meminfo"))
 	if err != nil {
 		return m, fmt.Errorf("read the machine's memory: %w", err)
 	}
-	defer f.Close()
-	for scan := bufio.NewScanner(f); (m.MemTotal == 0 || m.MemAvailable == 0) && scan.Scan(); {
-		words := strings.Fields(scan.Text())
+	for line := range strings.Lines(meminfo) {
+		if m.MemTotal > 0 && m.MemAvailable > 0 {
+			break
+		}
+		words := strings.Fields(line)
 		if len(words) < 2 {
 			continue
 		}

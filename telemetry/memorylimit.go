@@ -1,10 +1,11 @@
 package telemetry
 
 import (
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"muster/telemetry/kernelfile"
 )
 
 // memoryFiles names the memory controller's files in one version of cgroups.
@@ -52,11 +53,11 @@ func (m Machine) withinCgroup(root, cgroup string, siblings ...string) Machine {
 // workingSet returns the memory of a cgroup that cannot be reclaimed immediately, or 0 if the cgroup does not exist.
 func (f memoryFiles) workingSet(dir string) uint64 {
 	used, err := readNumber(filepath.Join(dir, f.usage))
-	stat, statErr := os.ReadFile(filepath.Join(dir, "memory.stat"))
+	stat, statErr := kernelfile.Read(filepath.Join(dir, "memory.stat"))
 	if err != nil || statErr != nil {
 		return 0
 	}
-	for line := range strings.Lines(string(stat)) {
+	for line := range strings.Lines(stat) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if cache, err := strconv.ParseUint(value, 10, 64); err == nil && name == f.reclaimable {
 			used -= min(used, cache)
@@ -66,9 +67,9 @@ func (f memoryFiles) workingSet(dir string) uint64 {
 }
 
 func readNumber(path string) (uint64, error) {
-	text, err := os.ReadFile(path)
+	text, err := kernelfile.Read(path)
 	if err != nil {
 		return 0, err
 	}
-	return strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+	return strconv.ParseUint(strings.TrimSpace(text), 10, 64)
 }

@@ -12,7 +12,7 @@ import (
 // or that have a file for each system.
 var portableSyscallUsers = []string{
 	"muster/cmd/muster", "muster/cmd/muster/cli", "muster/cmd/muster/contexts", "muster/isolate/reconcile",
-	"muster/isolate/filecopy", "muster/node/client",
+	"muster/isolate/filecopy", "muster/node/client", "muster/telemetry/kernelfile",
 }
 
 // TestCLIIsPortable checks that the CLI for macOS and Windows depends on no package of this module that makes system

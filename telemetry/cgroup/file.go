@@ -5,13 +5,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 
 	"golang.org/x/sys/unix"
-)
 
-// buffers is a pool of read buffers. Each buffer can hold the largest cgroup file, which is memory.stat.
-var buffers = sync.Pool{New: func() any { b := make([]byte, 8<<10); return &b }}
+	"muster/telemetry/kernelfile"
+)
 
 // fileReader reads files and records whether a read failed, so that the caller can distinguish an unknown value from 0.
 type fileReader struct{ err error }
@@ -28,35 +26,15 @@ func (f *fileReader) recordError(err error) {
 
 // read returns the contents of a file, or "" if the file does not exist. A file can be missing because its controller
 // is disabled, or because the cgroup was removed. Group.Read checks for the second case separately.
-//
-// The method uses raw system calls, because package os would register each file with the runtime's poller.
 func (f *fileReader) read(dir, file string) string {
 	if dir == "" {
 		return ""
 	}
-	fd, err := open(dir + "/" + file)
+	text, err := kernelfile.Read(dir + "/" + file)
 	if err != nil {
 		f.recordError(err)
-		return ""
 	}
-	defer unix.Close(fd)
-	buf := buffers.Get().(*[]byte)
-	defer buffers.Put(buf)
-	var text strings.Builder
-	for {
-		n, err := unix.Read(fd, *buf)
-		if err == unix.EINTR {
-			continue
-		}
-		if n <= 0 || err != nil {
-			f.recordError(err)
-			return text.String()
-		}
-		text.Write((*buf)[:n])
-		if n < 2<<10 {
-			return text.String() // a short read means EOF, because the kernel otherwise returns about a page
-		}
-	}
+	return text
 }
 
 // readIDsRecursive returns the process or thread IDs listed in the named cgroup file. It reads that file in dir and in
@@ -75,15 +53,6 @@ func (f *fileReader) readIDsRecursive(dir, file string) []string {
 		}
 	}
 	return ids
-}
-
-func open(path string) (int, error) {
-	for {
-		fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-		if err != unix.EINTR {
-			return fd, err
-		}
-	}
 }
 
 // number parses a file that contains a single number.
