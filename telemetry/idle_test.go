@@ -49,8 +49,8 @@ func TestIdleContainersArePolledRarely(t *testing.T) {
 		if !isClosed(idle) || m.Idle() != nil {
 			t.Error("the monitor stayed idle after a container was added")
 		}
-		if n := src.pollsDuring(10 * time.Second); n != 10 {
-			t.Errorf("a new container was polled %d times in 10 s, want 10", n)
+		if n := src.pollsDuring(time.Second); n != 1 {
+			t.Errorf("a new container was polled %d times in its first second, want 1", n)
 		}
 		if n := src.pollsDuring(64 * time.Second); n != 6 {
 			t.Errorf("an idle container was polled %d times in 64 s, want 6", n)
@@ -67,6 +67,20 @@ func TestIdleContainersArePolledRarely(t *testing.T) {
 		}
 		if n := src.pollsDuring(5 * time.Second); n != 5 {
 			t.Errorf("a busy container was polled %d times in 5 s, want 5", n)
+		}
+	})
+}
+
+func TestContainerThatIsBusyAtItsStartIsPolledForAWholeWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		src := &manualSource{added: map[string]time.Time{}}
+		m := startMonitor(t, src, nil)
+		if err := m.Add(Container{ID: "a", Cgroups: someCgroup}); err != nil {
+			t.Fatal(err)
+		}
+		src.cpu.Add(int64(50 * time.Millisecond))
+		if n := src.pollsDuring(15 * time.Second); n != 11 {
+			t.Errorf("the container was polled %d times in 15 s, want 11", n)
 		}
 	})
 }

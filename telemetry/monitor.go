@@ -43,8 +43,8 @@ type Monitor struct {
 	order   []string // keys of the gone map, oldest first
 	failing bool     // the last poll failed and the error has been logged
 
-	activeAt time.Time     // when a container was last added, removed or found busy
-	idle     chan struct{} // see Idle
+	idleAt time.Time     // the first poll from this time on begins the idle state
+	idle   chan struct{} // see Idle
 }
 
 // NewMonitor returns a Monitor that reads from src. The caller remains responsible for closing src.
@@ -102,18 +102,20 @@ func (m *Monitor) runIdle(ctx context.Context, active <-chan struct{}) {
 // idleCPUs is the CPU usage, in cores, below which a container counts as idle.
 const idleCPUs = 0.01
 
-// Idle returns nil if any container was active during the last window. Otherwise it returns a channel that is closed
-// when the idle period ends. The period ends when a container is added or removed, or when a poll finds a busy
-// container.
+// Idle returns nil if any container was busy during the last window, or if one was added or removed and no poll has
+// covered a full interval since. Otherwise it returns a channel that is closed when the idle period ends. The period
+// ends when a container is added or removed, or when a poll finds a busy container.
 func (m *Monitor) Idle() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.idle
 }
 
-// markActive ends the idle state. The caller must hold m.mu.
-func (m *Monitor) markActive() {
-	m.activeAt = time.Now()
+// markActive ends the idle state for at least the given time. The caller must hold m.mu.
+func (m *Monitor) markActive(d time.Duration) {
+	if until := time.Now().Add(d); until.After(m.idleAt) {
+		m.idleAt = until
+	}
 	if m.idle != nil {
 		close(m.idle)
 		m.idle = nil
@@ -150,7 +152,7 @@ func (m *Monitor) Add(c Container) error {
 		outer.addPart(c.ID, w)
 	}
 	delete(m.gone, c.ID)
-	m.markActive()
+	m.markActive(m.cfg.Interval)
 	return nil
 }
 
@@ -173,7 +175,7 @@ func (m *Monitor) Remove(id string) {
 		w.partOf.removePart(id)
 	}
 	delete(m.live, id)
-	m.markActive()
+	m.markActive(m.cfg.Interval)
 	u, ok := w.usage()
 	if !ok {
 		return
@@ -290,7 +292,7 @@ func (m *Monitor) poll(maxAge time.Duration) {
 	for _, id := range enclosing {
 		m.record(m.live[id], samples[id])
 	}
-	if m.idle == nil && time.Since(m.activeAt) >= m.cfg.Window {
+	if m.idle == nil && !time.Now().Before(m.idleAt) {
 		m.idle = make(chan struct{})
 	}
 }
@@ -301,7 +303,7 @@ func (m *Monitor) record(w *window, s Sample) {
 		w.split.total, s = s, w.split.remainder(s)
 	}
 	if !w.idleUntil(s) {
-		m.markActive()
+		m.markActive(m.cfg.Window)
 	}
 	w.push(s, m.cfg.Window)
 }

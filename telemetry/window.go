@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"os"
+	"slices"
 	"time"
 )
 
@@ -29,15 +30,19 @@ func (w *window) push(s Sample, keep time.Duration) {
 		return
 	}
 	w.memPeak = max(w.memPeak, peakBetween(w.latest(), s))
+	for len(w.samples) > 1 && s.At.Sub(w.samples[1].At) >= keep {
+		w.samples = slices.Delete(w.samples, 0, 1)
+	}
+
+	// A sample is large, and an idle container has few, so the capacity follows the length.
+	if spare := cap(w.samples) - len(w.samples); spare == 0 || spare > maxSpareSamples {
+		w.samples = append(make([]Sample, 0, len(w.samples)+1), w.samples...)
+	}
 	w.samples = append(w.samples, s)
-	drop := 0
-	for drop+1 < len(w.samples) && s.At.Sub(w.samples[drop+1].At) >= keep {
-		drop++
-	}
-	if drop > 0 {
-		w.samples = append(w.samples[:0], w.samples[drop:]...)
-	}
 }
+
+// maxSpareSamples keeps the jitter of polls from reallocating a window.
+const maxSpareSamples = 2
 
 // peakBetween returns the highest working set between two samples. The kernel's peak includes the inactive file cache,
 // with which any task that writes files reaches its limit, and it may be older than both samples. A spike is therefore

@@ -41,3 +41,18 @@ func TestSpikeIsSeenIfFileCacheFollowsIt(t *testing.T) {
 		t.Errorf("got %d, want 100", got)
 	}
 }
+
+func TestWindowReleasesMemoryWhenPollsBecomeRare(t *testing.T) {
+	var w window
+	at := time.Unix(0, 0)
+	for _, interval := range []time.Duration{time.Second, 5 * time.Second} {
+		for range 20 {
+			at = at.Add(interval)
+			w.push(Sample{At: at}, 10*time.Second)
+		}
+		if u, _ := w.usage(); u.Rate.Window != 10*time.Second || cap(w.samples) > len(w.samples)+1 {
+			t.Errorf("polls every %v: the window spans %v, with %d samples and space for %d",
+				interval, u.Rate.Window, len(w.samples), cap(w.samples))
+		}
+	}
+}
