@@ -1,7 +1,6 @@
 package oversubscribe
 
 import (
-	"slices"
 	"time"
 
 	"muster/isolate"
@@ -48,9 +47,8 @@ func (o *Oversubscriber) hasBatchTasks() bool {
 	if o.batch.present {
 		return true
 	}
-	now := o.agent.State()
-	return slices.ContainsFunc(now.Tasks, isActiveBatch) ||
-		slices.ContainsFunc(now.Executors, func(e *state.Executor) bool { return e.Batch && !e.Exited })
+	o.tasks.update(o.agent.State())
+	return o.tasks.hasBatch
 }
 
 func isActiveBatch(t *state.Task) bool {

@@ -89,3 +89,28 @@ func TestEmptyNodeRarelyReadsTheMachineAndSavesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestMachineIsReadOncePerSampleWithoutRevocableTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), needs(command("web"), "cpus:1;mem:512"))
+		g := newIdleMachine(0)
+		var reads atomic.Int64
+		o, stop := r.oversubscribeWith(g, func() (telemetry.Machine, error) {
+			reads.Add(1)
+			return g.machine()
+		}, Config{})
+		defer stop()
+		synctest.Sleep(time.Minute)
+
+		before, windows := reads.Load(), o.Report().Violations.Windows
+		synctest.Sleep(time.Minute)
+		if n := reads.Load() - before; n != 60 {
+			t.Errorf("the machine was read %d times in a minute, want 60", n)
+		}
+		if n := o.Report().Violations.Windows - windows; n != 60 {
+			t.Errorf("the QoS controller learned from %d windows in a minute, want 60", n)
+		}
+	})
+}

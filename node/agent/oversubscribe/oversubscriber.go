@@ -70,7 +70,7 @@ type Oversubscriber struct {
 	saveDelay   time.Duration // after the end of an interval, so that nodes that share a host or a disk do not write together
 	hadTasks    bool          // a task has been sampled since then
 	writing     chan error    // receives the result of the latest save; nil if there is none
-	before      map[string]reading
+	tasks       taskList
 	now         Sample
 	pool        pool // allocated, but predicted to stay unused
 	unallocated pool // the limit for unallocated resources
@@ -81,12 +81,6 @@ type Oversubscriber struct {
 	protect     protection
 	batch       batchState
 	warned      map[string]bool
-}
-
-// reading is one sample of a container's cumulative CPU time.
-type reading struct {
-	at  time.Time
-	cpu time.Duration
 }
 
 // New returns an Oversubscriber that resumes from the saved history when Run is called. control and log may be nil.
@@ -103,7 +97,7 @@ func New(cfg Config, a *agent.Agent, gauge Meter, control isolate.Control, machi
 	o := &Oversubscriber{
 		cfg: cfg, agent: a, gauge: gauge, control: control, machine: machine, log: log,
 		history: telemetry.NewHistory(0, log), estimator: estimator, unallocated: pool{eager: true},
-		memory: estimate.NewNode(cfg.Estimate), before: map[string]reading{}, warned: map[string]bool{},
+		memory: estimate.NewNode(cfg.Estimate), warned: map[string]bool{},
 	}
 	o.protect, o.saveDelay = newProtection(cfg), rand.N(time.Minute)
 	return o, nil
@@ -178,8 +172,13 @@ func (o *Oversubscriber) idle() <-chan struct{} {
 
 // tick does the work that is due and returns the delay until the next call.
 func (o *Oversubscriber) tick() time.Duration {
+	readMachine := o.machine
 	if time.Since(o.began)-o.sampled >= sampleInterval {
+		before := o.now.machine.At
 		o.sample()
+		if m := o.now.machine; !m.At.Equal(before) {
+			readMachine = func() (telemetry.Machine, error) { return m, nil }
+		}
 	}
 	if !o.protect.on {
 		o.unrestrainAll()
@@ -187,11 +186,13 @@ func (o *Oversubscriber) tick() time.Duration {
 	}
 	if !o.protecting() && !o.hasBatchTasks() {
 		if o.protect.on && o.now.Revocable.CPUs > 0 && o.now.Allocated.CPUs > 0 && !o.slowed {
-			o.protectNonRevocable() // learns how long tasks wait for each other, before a revocable task starts
+			// Learn how long tasks wait for each other, before a revocable task starts. Nothing is restricted yet, so the
+			// sample's reading of the machine is recent enough.
+			o.protectNonRevocable(readMachine)
 		}
 		return sampleInterval
 	}
-	o.protectNonRevocable()
+	o.protectNonRevocable(o.machine)
 	if !o.protecting() && !o.protect.last.Batch.Urgent && !o.batch.mayBeStalled() {
 		return batchInterval
 	}

@@ -46,7 +46,7 @@ func (o *Oversubscriber) protecting() bool {
 }
 
 // protectNonRevocable runs the QoS controller on the latest sampling interval, and applies its decision.
-func (o *Oversubscriber) protectNonRevocable() {
+func (o *Oversubscriber) protectNonRevocable(readMachine func() (telemetry.Machine, error)) {
 	tasks := o.agent.State().SplitTaskCgroups().TopLevelContainers()
 	var ids, revocable []string
 	for _, t := range tasks {
@@ -60,7 +60,7 @@ func (o *Oversubscriber) protectNonRevocable() {
 	began := time.Now()
 	pulses, err := o.gauge.ReadCounters(ids)
 	o.protect.readTime = time.Since(began)
-	machine, merr := o.machine()
+	machine, merr := readMachine()
 	if err = errors.Join(err, merr, o.gauge.MarkRevocable(revocable)); err != nil {
 		o.warn("pulse", "failed to read resource usage; QoS protection and further oversubscription are paused", "err", err)
 		o.withhold(o.protect.on)

@@ -3,7 +3,6 @@ package oversubscribe
 import (
 	"time"
 
-	"muster/node/agent/state"
 	"muster/telemetry"
 	"muster/telemetry/estimate"
 )
@@ -19,34 +18,31 @@ func (o *Oversubscriber) sample() {
 	o.sampled = time.Since(o.began)
 	at := o.clock()
 	now := o.agent.State()
-	total, _ := split(now.Agent.GetResources())
-	m := Sample{At: o.cfg.Now(), Total: total, Revocable: o.now.Revocable, Level: o.protect.level(), Quota: o.protect.quota()}
-	tasks := now.SplitTaskCgroups().MeasuredContainers()
-	known, before := make(map[string]bool, len(tasks)), make(map[string]reading, len(tasks))
-	var samples []estimate.Sample
-	for _, t := range tasks {
-		if t.ContainerID == "" || t.Task.GetState().Terminal() {
-			continue
-		}
-		known[t.ContainerID] = true
-		use, measured := o.use(t, before)
-		_, old := o.before[t.ContainerID]
+	o.tasks.update(now)
+	m := Sample{
+		At: o.cfg.Now(), Total: o.tasks.total, Revocable: o.now.Revocable,
+		Level: o.protect.level(), Quota: o.protect.quota(),
+	}
+	known := o.tasks.ids
+	samples := make([]estimate.Sample, 0, len(known))
+	for i := range o.tasks.measured {
+		t := &o.tasks.measured[i]
+		old := !t.last.at.IsZero()
+		use, measured := o.use(t)
 		if measured {
 			for i := skipped; old && i > 0; i-- {
-				o.history.Observe(at.Add(-time.Duration(i)*sampleInterval), t.ContainerID, use)
+				o.history.Observe(at.Add(-time.Duration(i)*sampleInterval), t.id, use)
 			}
-			o.history.Observe(at, t.ContainerID, use)
+			o.history.Observe(at, t.id, use)
 		}
 		if use.Nested {
 			continue // already counted as part of its pod
 		}
-		nonRevocable, revocable := split(t.Task.GetResources())
-		m.count(use, nonRevocable, revocable)
-		if s, some := sampleOf(t.ContainerID, use, measured, nonRevocable, revocable); some {
+		m.count(use, t.nonRevocable, t.revocable)
+		if s, some := sampleOf(t.id, use, measured, t.nonRevocable, t.revocable); some {
 			samples = append(samples, s)
 		}
 	}
-	o.before = before
 	o.history.SetActive(known)
 	for i := skipped; i > 0; i-- {
 		o.observe(at.Add(-time.Duration(i)*sampleInterval), samples)
@@ -108,24 +104,23 @@ func (m *Sample) count(use telemetry.Reading, nonRevocable, revocable Amounts) {
 const maxReadingAge = time.Minute
 
 // use returns a task's current usage and allocation, and whether the usage was measured.
-func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use telemetry.Reading, measured bool) {
-	use = telemetry.Reading{Framework: t.Framework.GetId().GetValue(), Task: t.Task.GetTaskId().GetValue(), Revocable: t.Revocable, Nested: t.Nested()}
-	nonRevocable, revocable := split(t.Task.GetResources())
-	use.CPUsLimit, use.MemLimit = nonRevocable.CPUs+revocable.CPUs, nonRevocable.Mem+revocable.Mem
-	u, ok := o.gauge.Usage(t.ContainerID)
-	if !ok || u.Final || !t.Running {
+func (o *Oversubscriber) use(t *sampledTask) (use telemetry.Reading, measured bool) {
+	use = t.allocation
+	u, ok := o.gauge.Usage(t.id)
+	if !ok || u.Final || !t.running {
+		t.last = reading{}
 		return use, false
 	}
-	now := reading{u.At, u.CPU}
-	was, known := o.before[t.ContainerID]
-	before[t.ContainerID] = now
+	was, now := t.last, reading{u.At, u.CPU}
+	known := !was.at.IsZero()
+	t.last = now
 	use.Mem = float64(u.MemWorkingSet)
 	switch d := now.at.Sub(was.at); {
 	case known && d > 0:
 		use.CPUs = max(0, (now.cpu-was.cpu).Seconds()/d.Seconds())
 	case known: // no new reading since the last sample
-		before[t.ContainerID] = was
-		last, _ := o.history.Latest(t.ContainerID)
+		t.last = was
+		last, _ := o.history.Latest(t.id)
 		use.CPUs = last.CPUs
 		return use, time.Since(now.at) < maxReadingAge
 	default:

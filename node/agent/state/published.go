@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/node/agent/checkpoint"
@@ -33,6 +34,9 @@ type Published struct {
 	containers map[string]*Container // containers by path
 	drain      *mesos.DrainConfig
 	drainStart time.Time
+
+	revision uint64                // see Agent.Revision
+	snapshot atomic.Pointer[Agent] // of the current revision; nil until a reader needs it
 }
 
 // Link is the state of an agent's connection to the leader.
@@ -46,14 +50,17 @@ type Link struct {
 // completed executors, that it retains.
 func NewPublished(keep int, info *mesos.AgentInfo) *Published {
 	return &Published{
-		keep: keep, info: info, tasks: make(map[checkpoint.Key]*Task),
+		keep: keep, revision: 1, info: info, tasks: make(map[checkpoint.Key]*Task),
 		executors: make(map[checkpoint.ExecutorKey]*Executor), tokens: make(map[[sha256.Size]byte]string), containers: make(map[string]*Container),
 	}
 }
 
+// change must be used for everything that Read returns.
 func (b *Published) change(entry func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.revision++
+	b.snapshot.Store(nil)
 	entry()
 }
 
@@ -89,11 +96,12 @@ func (b *Published) PutTask(key checkpoint.Key, t *Task) {
 
 // RemoveTask removes a task. If completed is true, it is added to the completed tasks.
 func (b *Published) RemoveTask(key checkpoint.Key, t *Task, completed bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if delete(b.tasks, key); completed {
-		b.completed = recent.Trim(append(b.completed, t), b.keep, consumerOfTask)
-	}
+	b.change(func() {
+		delete(b.tasks, key)
+		if completed {
+			b.completed = recent.Trim(append(b.completed, t), b.keep, consumerOfTask)
+		}
+	})
 }
 
 func consumerOfTask(t *Task) string {
@@ -107,11 +115,11 @@ func (b *Published) PutExecutor(key checkpoint.ExecutorKey, e *Executor) {
 
 // RemoveExecutor moves an executor to the completed executors.
 func (b *Published) RemoveExecutor(key checkpoint.ExecutorKey, e *Executor) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.executors, key)
-	b.gone = recent.Trim(append(b.gone, e), b.keep, func(e *Executor) string {
-		return acl.ConsumerOfExecutor(e.Framework, e.Info.GetExecutorId().GetValue())
+	b.change(func() {
+		delete(b.executors, key)
+		b.gone = recent.Trim(append(b.gone, e), b.keep, func(e *Executor) string {
+			return acl.ConsumerOfExecutor(e.Framework, e.Info.GetExecutorId().GetValue())
+		})
 	})
 }
 
@@ -198,18 +206,45 @@ func (b *Published) Sandbox(framework, executor, run string) string {
 	return found
 }
 
-// Read returns a snapshot of the published state.
+// Read returns a snapshot of the published state. Snapshots of one revision share their slices, so the caller may set
+// the fields of the result, but must not modify its slices.
 func (b *Published) Read() *Agent {
+	s := b.snapshot.Load()
+	if s == nil {
+		s = b.takeSnapshot()
+	}
+	return new(*s)
+}
+
+func (b *Published) takeSnapshot() *Agent {
 	b.mu.RLock()
-	s := &Agent{Agent: b.info, Link: b.link, Drain: b.drain, DrainStart: b.drainStart}
-	s.Tasks = slices.Collect(maps.Values(b.tasks))
-	s.Executors = slices.Collect(maps.Values(b.executors))
+	s := &Agent{Revision: b.revision, Agent: b.info, Link: b.link, Drain: b.drain, DrainStart: b.drainStart}
+	s.Tasks, s.Executors, s.Containers = values(b.tasks), values(b.executors), values(b.containers)
 	s.Completed, s.CompletedExecutors, s.Operations = slices.Clone(b.completed), slices.Clone(b.gone), b.operations
-	s.Containers = slices.Collect(maps.Values(b.containers))
 	b.mu.RUnlock()
+
 	slices.SortFunc(s.Containers, func(x, y *Container) int { return cmp.Compare(x.Order, y.Order) })
 	slices.SortFunc(s.Tasks, func(x, y *Task) int { return cmp.Compare(x.Order, y.Order) })
 	slices.SortFunc(s.Executors, func(x, y *Executor) int { return cmp.Compare(x.Order, y.Order) })
+	s.Frameworks = frameworksOf(s)
+
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	if b.revision == s.Revision {
+		b.snapshot.Store(s)
+	}
+	return s
+}
+
+func values[K comparable, V any](m map[K]V) []V {
+	if len(m) == 0 {
+		return nil
+	}
+	return slices.AppendSeq(make([]V, 0, len(m)), maps.Values(m))
+}
+
+// frameworksOf returns the frameworks of a snapshot's tasks and executors, sorted by ID.
+func frameworksOf(s *Agent) (sorted []*mesos.FrameworkInfo) {
 	frameworks := make(map[string]*mesos.FrameworkInfo)
 	for _, es := range [][]*Executor{s.CompletedExecutors, s.Executors} {
 		for _, e := range es {
@@ -222,7 +257,7 @@ func (b *Published) Read() *Agent {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(frameworks)) {
-		s.Frameworks = append(s.Frameworks, frameworks[id])
+		sorted = append(sorted, frameworks[id])
 	}
-	return s
+	return sorted
 }

@@ -2,7 +2,9 @@ package state
 
 import (
 	"fmt"
+	"reflect"
 	"testing"
+	"time"
 
 	"muster/node/agent/checkpoint"
 	"muster/offers/acl"
@@ -33,6 +35,31 @@ func TestGroupCannotPushOutAnothersCompletedTasks(t *testing.T) {
 	} {
 		if oldest != "bank_web.instance-0" {
 			t.Errorf("the %s history starts with %s, want the task of /bank", name, oldest)
+		}
+	}
+}
+
+func TestSnapshotIsSharedUntilTheNextChange(t *testing.T) {
+	p := NewPublished(3, nil)
+	task, executor := &Task{}, &Executor{}
+	for i, change := range []func(){
+		func() { p.PutTask(checkpoint.Key{}, task) },
+		func() { p.PutExecutor(checkpoint.ExecutorKey{}, executor) },
+		func() { p.PutContainer("c", &Container{}) },
+		func() { p.SetLink(Link{Connected: true}, &mesos.AgentInfo{}) },
+		func() { p.SetDrain(&mesos.DrainConfig{}, time.Unix(1, 0)) },
+		func() { p.SetOperations([]*mesos.Operation{{}}) },
+		func() { p.RemoveTask(checkpoint.Key{}, task, true) },
+		func() { p.RemoveExecutor(checkpoint.ExecutorKey{}, executor) },
+		func() { p.RemoveContainer("c") },
+	} {
+		before := p.Read()
+		change()
+		if got := p.Read(); got.Revision <= before.Revision || !reflect.DeepEqual(got, p.takeSnapshot()) {
+			t.Errorf("the snapshot after change %d is outdated", i)
+		}
+		if n := testing.AllocsPerRun(10, func() { p.Read() }); n > 1 {
+			t.Errorf("reading an unchanged state takes %v allocations, want 1", n)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 // Agent is an immutable snapshot of an agent's state.
 type Agent struct {
+	Revision uint64 // grows whenever Agent, a task or an executor changes; 0 if unknown
+
 	Agent       *mesos.AgentInfo // includes the agent's ID once it has registered
 	Incarnation string
 	Started     time.Time

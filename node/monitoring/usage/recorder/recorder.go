@@ -39,6 +39,7 @@ type Recorder struct {
 	started    time.Time
 	containers map[string]*container // by top-level container ID; owned by Observe
 	capacity   workload.Resources    // of the node; owned by Observe
+	revision   uint64                // of the agent's state that the previous two fields reflect; owned by Observe
 	due        chan struct{}         // wakes Upload
 
 	mu         sync.Mutex
@@ -69,8 +70,11 @@ func New(meter Meter, log *slog.Logger) *Recorder {
 
 // Observe records the usage since the last call, including the last moments of the tasks that have exited.
 func (r *Recorder) Observe(now time.Time, agent *state.Agent) (recorded bool) {
-	r.trackContainers(agent)
-	r.capacity = sizeOf(agent.Agent.GetResources())
+	if agent.Revision == 0 || agent.Revision != r.revision {
+		r.revision = agent.Revision
+		r.trackContainers(agent)
+		r.capacity = sizeOf(agent.Agent.GetResources())
+	}
 	contention := map[string]workload.Contention{}
 	for id, c := range r.containers {
 		isNew := c.last.At.IsZero()
