@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"path/filepath"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -61,6 +62,13 @@ type rotation struct {
 
 func (r *rotation) pendingName() string { return "." + r.name + ".cut" }  // a complete copy that is not yet NAME.1
 func (r *rotation) partialName() string { return "." + r.name + ".copy" } // a copy in progress
+
+// HasPendingCopy reports whether an interrupted rotation may have left a copy of the output file name in dir. If it has
+// not, and the file is empty, Rotate has nothing to do.
+func HasPendingCopy(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, (&rotation{name: name}).pendingName()))
+	return !errors.Is(err, os.ErrNotExist)
+}
 
 // newestPart returns the name of the newest rotated file. If Keep is 0, that file is empty and exists only to record
 // the position in the output.

@@ -88,6 +88,7 @@ func (n *notifier) wake(descriptor int32) {
 	}
 	for _, f := range n.files[descriptor] {
 		f.quiet.Store(false)
+		f.watch.woken.Store(true)
 	}
 	delete(n.files, descriptor)
 }

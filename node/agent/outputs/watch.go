@@ -22,12 +22,14 @@ const (
 	minInterval = 100 * time.Millisecond
 )
 
-// quietInterval is how long a file must stay unchanged before inotify watches it instead. Such a file is still polled
-// once in each quietInterval, because some writes cause no event, such as those through mmap.
+// quietInterval is how long a file must stay unchanged before inotify watches it instead. An empty file does not wait.
 const quietInterval = 10 * time.Second
 
-// listInterval is how long the files of an exited container may still be polled. Listing the files of all containers
-// costs more than polling them.
+// quietPollInterval is how often a quiet file is still polled, because a write through mmap causes no event.
+const quietPollInterval = time.Minute
+
+// listInterval is how long the files of an exited container may still be polled every second. Listing the files of all
+// containers costs more than polling them. While all files are quiet, they are listed once per quietPollInterval.
 const listInterval = 10 * time.Second
 
 // Watcher periodically polls output files in background jobs, for as long as there are files to watch. Only the event
@@ -89,7 +91,11 @@ func (w *Watcher) pollUntilOutdated(ctx context.Context, all []File) {
 			return
 		case <-timer.C:
 		}
-		if len(all) == 0 || w.outdated.Load() || time.Since(listed) >= listInterval {
+		maxAge := listInterval
+		if w.watch.allQuiet {
+			maxAge = quietPollInterval
+		}
+		if len(all) == 0 || w.outdated.Load() || time.Since(listed) >= maxAge {
 			return
 		}
 	}
@@ -100,6 +106,11 @@ type Watch struct {
 	rotator *logs.Rotator
 	log     *slog.Logger
 	files   map[string]*watched // watched files by path
+
+	polled   time.Time   // the last call of Poll
+	swept    time.Time   // when the quiet files were last polled
+	allQuiet bool        // as of the last call of Poll
+	woken    atomic.Bool // set by quietFiles when a file is no longer quiet
 }
 
 // NewWatch returns an empty Watch.
@@ -110,9 +121,11 @@ func NewWatch(log *slog.Logger) *Watch {
 // watched is a file with its size at the last poll.
 type watched struct {
 	File
+	watch   *Watch
 	size    int64
 	at      time.Time // when the size was last known to be current
 	polled  time.Time
+	asleep  bool      // the file was quiet after its last poll, so its size was current until the last Watch.Poll
 	watchAt time.Time // when the file counts as quiet, unless it changes
 	failed  bool      // a rotation failure has been logged
 	listed  bool      // the file is part of the list that SetFiles is applying
@@ -126,9 +139,7 @@ func (w *Watch) SetFiles(ctx context.Context, all []File) {
 	for _, o := range all {
 		f := w.files[o.path]
 		if f == nil {
-			f = &watched{File: o, watchAt: time.Now().Add(quietInterval)}
-			w.files[o.path] = f
-			w.rotate(f) // also resumes a rotation that a previous daemon left unfinished
+			f = w.add(o)
 		}
 		f.limit, f.listed = o.limit, true
 	}
@@ -142,17 +153,41 @@ func (w *Watch) SetFiles(ctx context.Context, all []File) {
 	}
 }
 
+// add starts polling a file, and resumes a rotation that a previous daemon left unfinished.
+func (w *Watch) add(file File) *watched {
+	f := &watched{File: file, watch: w}
+	w.files[f.path] = f
+	w.allQuiet = false
+	if written(f.path) > 0 || logs.HasPendingCopy(f.dir, f.name) {
+		f.watchAt = time.Now().Add(quietInterval)
+		w.rotate(f)
+	}
+	return f
+}
+
 // Poll rotates the files that have reached their size limit, and returns the delay until the next call.
 func (w *Watch) Poll(ctx context.Context) time.Duration {
-	now := time.Now()
+	now, before := time.Now(), w.polled
+	w.polled = now
 	quietFiles.readEvents()
 
+	woken := w.woken.Swap(false)
+	sweep := now.Sub(w.swept) >= quietPollInterval
+	if sweep {
+		w.swept = now
+	} else if w.allQuiet && !woken {
+		return interval
+	}
+
 	wait := interval
+	w.allQuiet = true
 	for _, f := range w.files {
 		quiet := f.quiet.Load()
-		if quiet && now.Sub(f.polled) < quietInterval {
-			f.at = now
+		if quiet && !sweep {
 			continue
+		}
+		if f.asleep {
+			f.at = before
 		}
 		if !quiet && !now.Before(f.watchAt) {
 			quietFiles.add(f) // before the poll, so that no write falls between the two
@@ -160,6 +195,8 @@ func (w *Watch) Poll(ctx context.Context) time.Duration {
 		}
 		f.polled = now
 		wait = min(wait, w.pollFile(ctx, f))
+		f.asleep = f.quiet.Load()
+		w.allQuiet = w.allQuiet && f.asleep
 	}
 	return max(wait, minInterval)
 }

@@ -41,7 +41,7 @@ func TestFilesArePolledEverySecondButListedRarely(t *testing.T) {
 
 		first := start()
 		wait(6*listInterval + interval/2)
-		if listings > 7 {
+		if listings > 2 {
 			t.Errorf("listed the files %d times in a minute", listings)
 		}
 		expectRotation(first)
@@ -76,8 +76,8 @@ func TestQuietFileIsPolledRarelyButRotatedWithinASecond(t *testing.T) {
 		// The first write creates the file, and the second one follows an event.
 		for _, rotated := range []string{".1", ".2"} {
 			countPolls(2 * quietInterval)
-			if polls := countPolls(time.Minute); polls != 6 {
-				t.Errorf("polled a quiet file %d times in a minute, want 6", polls)
+			if polls := countPolls(time.Minute); polls != 1 {
+				t.Errorf("polled a quiet file %d times in a minute, want 1", polls)
 			}
 			countPolls(3 * interval)
 			if err := os.WriteFile(stdout, make([]byte, 100<<10), 0o600); err != nil {
@@ -98,4 +98,41 @@ func TestQuietFileIsPolledRarelyButRotatedWithinASecond(t *testing.T) {
 			t.Errorf("%d files are still watched", len(files))
 		}
 	})
+}
+
+func TestEmptyFileIsQuietFromTheStart(t *testing.T) {
+	dir := t.TempDir()
+	stdout := filepath.Join(dir, "stdout")
+	if err := os.WriteFile(stdout, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w := NewWatch(slog.New(slog.DiscardHandler))
+	w.SetFiles(t.Context(), Rules{Stdout: logs.Limit{Size: 64 << 10, Keep: 1}}.Files(dir, dir, nil))
+	defer w.SetFiles(t.Context(), nil)
+	w.Poll(t.Context())
+	if !w.allQuiet {
+		t.Error("an empty file is polled every second")
+	}
+
+	if err := os.WriteFile(stdout, make([]byte, 100<<10), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.Poll(t.Context())
+	if _, err := os.Stat(stdout + ".1"); err != nil {
+		t.Errorf("not rotated by the first poll after a write: %v", err)
+	}
+}
+
+func TestInterruptedRotationOfAnEmptyFileIsResumed(t *testing.T) {
+	dir := t.TempDir()
+	for name, content := range map[string]string{"stdout": "", ".stdout.cut": "old output"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w := NewWatch(slog.New(slog.DiscardHandler))
+	w.SetFiles(t.Context(), Rules{Stdout: logs.Limit{Size: 64 << 10, Keep: 1}}.Files(dir, dir, nil))
+	if got, err := os.ReadFile(filepath.Join(dir, "stdout.1")); string(got) != "old output" {
+		t.Errorf("the rotated file has %q (error: %v), want the old output", got, err)
+	}
 }
