@@ -10,9 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"muster/isolate"
 	"muster/isolate/lib/durable"
@@ -30,6 +32,9 @@ type Cache struct {
 	fetch Fetch
 
 	acquiring sync.Map // by Grant.ID, a channel that is closed when the version is unlocked
+	// manifests holds, by container ID, the manifests that this Cache has written. Each run of a check needs one.
+	manifests sync.Map
+	dirSynced atomic.Bool // the entry of dir in its parent is durable
 }
 
 // manifest records the references of a container, for the containers that are later nested in it.
@@ -74,7 +79,7 @@ func (c *Cache) acquire(ctx context.Context, container isolate.ID, g Grant) ([]i
 	if files, err := c.read(container, g.ID); err == nil {
 		return files, nil
 	}
-	if err := os.MkdirAll(c.path(container, ""), 0o700); err != nil {
+	if err := c.makeDir(container); err != nil {
 		return nil, err
 	}
 	unlock, err := c.lockVersion(ctx, g.ID)
@@ -141,17 +146,45 @@ func (c *Cache) writeManifest(container isolate.ID, m manifest) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(c.path(container, ""), 0o700); err != nil {
+	if err := c.makeDir(container); err != nil {
 		return err
 	}
 	if err := durable.WriteFile(c.path(container, manifestFile), body, 0o600); err != nil {
 		return err
 	}
-	return errors.Join(durable.SyncDir(c.dir), durable.SyncDir(filepath.Dir(c.dir)))
+	if err := durable.SyncDir(c.dir); err != nil {
+		return err
+	}
+	if !c.dirSynced.Load() {
+		if err := durable.SyncDir(filepath.Dir(c.dir)); err != nil {
+			return err
+		}
+		c.dirSynced.Store(true)
+	}
+	c.manifests.Store(container, m)
+	return nil
+}
+
+// makeDir creates a container's directory, unless it exists.
+func (c *Cache) makeDir(container isolate.ID) error {
+	err := os.Mkdir(c.path(container, ""), 0o700)
+	if errors.Is(err, fs.ErrNotExist) {
+		c.dirSynced.Store(false)
+		return os.MkdirAll(c.path(container, ""), 0o700)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
 }
 
 // readManifest returns an empty manifest for a container that has no grants.
 func (c *Cache) readManifest(container isolate.ID) (m manifest, err error) {
+	if written, ok := c.manifests.Load(container); ok {
+		m = written.(manifest)
+		m.Variables = maps.Clone(m.Variables) // the caller adds its own
+		return m, nil
+	}
 	body, err := os.ReadFile(c.path(container, manifestFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, nil
@@ -166,6 +199,7 @@ func (c *Cache) remove(container isolate.ID) error {
 	if !isFileName(string(container)) {
 		return nil
 	}
+	c.manifests.Delete(container)
 	return os.RemoveAll(c.path(container, ""))
 }
 

@@ -167,3 +167,24 @@ func TestContainersThatStartTogetherFetchAVersionOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestCheckReadsTheManifestOnlyAfterARestart(t *testing.T) {
+	n, g := newNode(t), Grant{Name: "/pw", ID: "pw"}
+	check := isolate.Spec{ID: "check", Parent: "a", Debug: true}
+	n.wantPassword(withVariable("a", "/pw"), g)
+	n.restart()
+	n.wantPassword(check)
+
+	n.wantPassword(withVariable("a", "/pw"), g)
+	if err := os.Remove(filepath.Join(n.dir, "a", manifestFile)); err != nil {
+		t.Fatal(err)
+	}
+	n.wantPassword(check)
+
+	if err := n.Cleanup(t.Context(), "a"); err != nil {
+		t.Fatal(err)
+	}
+	if spec, err := n.prepare(check); err != nil || len(spec.Env) > 0 {
+		t.Errorf("the check of a removed container got %q, %v; want no variables", spec.Env, err)
+	}
+}
