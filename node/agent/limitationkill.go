@@ -151,6 +151,9 @@ func (a limitedContainers) Ports(container string) ([]resource.Range, bool) {
 
 // KeepReserve frees space on the work directory's disk. It runs in a job.
 func (a limitedContainers) KeepReserve(upTo diskspace.Level) bool {
+	if a.missingBytes(a.cfg.Dir, max(*a.cfg.Disk.Reserve, kubeletReserve), 0)() <= 0 {
+		return true
+	}
 	a.preventPodEvictions()
 	return a.keepFree(a.cfg.Dir, *a.cfg.Disk.Reserve, upTo)
 }

@@ -97,6 +97,9 @@ func (s *Sandboxes) makeDir(dir string) error {
 // linkLatest points runs/latest at dir.
 func linkLatest(dir string) error {
 	latest := filepath.Join(filepath.Dir(dir), "latest")
+	if err := os.Symlink(filepath.Base(dir), latest); !errors.Is(err, fs.ErrExist) {
+		return err // the executor's first run
+	}
 	if to, err := os.Readlink(latest); err == nil && to == filepath.Base(dir) {
 		return nil
 	}
