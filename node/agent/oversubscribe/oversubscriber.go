@@ -186,8 +186,8 @@ func (o *Oversubscriber) tick() time.Duration {
 	}
 	if !o.protecting() && !o.hasBatchTasks() {
 		if o.protect.on && o.now.Revocable.CPUs > 0 && o.now.Allocated.CPUs > 0 && !o.slowed {
-			// Learn how long tasks wait for each other, before a revocable task starts. Nothing is restricted yet, so the
-			// sample's reading of the machine is recent enough.
+			// Learn how long tasks wait for each other, before a revocable task starts. Nothing is restricted yet, so
+			// the sample's reading of the machine is recent enough.
 			o.protectNonRevocable(readMachine)
 		}
 		return sampleInterval
