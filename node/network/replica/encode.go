@@ -27,6 +27,9 @@ func NodeKey(id netmap.NodeID) string { return nodeKeys + string(id) }
 // ServiceKey returns the key of a service's entry.
 func ServiceKey(name string) string { return serviceKeys + name }
 
+// IsServiceKey reports whether a key is a result of ServiceKey.
+func IsServiceKey(key string) bool { return strings.HasPrefix(key, serviceKeys) }
+
 // BackendKey returns the key of a backend's entry.
 func BackendKey(service, task string) string { return backendKeys + service + "/" + task }
 
@@ -62,16 +65,20 @@ func (t *Table) CanWait(u Update, self netmap.NodeID) bool {
 // an entry of u, or nil.
 func (t *Table) CanWaitReplacing(u Update, self netmap.NodeID, replaced func(key string) *Entry) bool {
 	for key, value := range u.Entries {
-		id, isNode := strings.CutPrefix(key, nodeKeys)
-		if isNode && id != string(self) && !isDeletion(value) {
-			continue
-		}
-		service := serviceOfBackend(key)
-		if service == "" || replaced(key).Urgent() || t.Entry(ServiceKey(service)).Urgent() {
+		if !t.CanWaitFor(key, value, self, replaced(key)) {
 			return false
 		}
 	}
 	return len(u.Reset) == 0
+}
+
+// CanWaitFor is like CanWaitReplacing for a single entry.
+func (t *Table) CanWaitFor(key string, value json.RawMessage, self netmap.NodeID, replaced *Entry) bool {
+	if id, isNode := strings.CutPrefix(key, nodeKeys); isNode {
+		return id != string(self) && !isDeletion(value)
+	}
+	service := serviceOfBackend(key)
+	return service != "" && !replaced.Urgent() && !t.Entry(ServiceKey(service)).Urgent()
 }
 
 // urgentFields mark the services whose backends matter even if they are not ready. Access rules apply only to known

@@ -14,11 +14,12 @@ type Cache struct {
 	fragments map[*workload]*fragment
 }
 
-// fragment is what a node holds of a large service because it runs at the site: the site's backends and a sample.
+// fragment is what a node holds of a large service because it runs at the site: the site's backends and a fallback.
 // With global services, fragments are most of a selection, and an update changes only a few of them.
 type fragment struct {
 	entries replica.Part // without those of nodes
-	nodes   []*node      // those of the sample
+	nodes   []*node      // those of the fallback
+	hosts   []Topic      // see addFallback
 	spares  []netmap.NodeID
 	reads   []listVersion
 }
@@ -82,9 +83,16 @@ func (s *selector) buildFragment(f *fragment, w *workload) {
 		b.addEntry(t.entry)
 	}
 	b.addEntry(w.entry)
-	b.addSample(w) // b has no site, because a site that is not split has no pools
+	hosts := f.hosts[:0]
+	if w.isUrgent() { // every backend may matter to access rules or names
+		b.addSample(w) // b has no site, because a site that is not split has no pools
+	} else {
+		hosts = b.addFallback(w, s.site, hosts)
+	}
 
-	*f = fragment{entries: f.entries[:0], nodes: f.nodes[:0], spares: b.scope.Spares[w.name], reads: f.reads[:0]}
+	*f = fragment{
+		entries: f.entries[:0], nodes: f.nodes[:0], hosts: hosts, spares: b.scope.Spares[w.name], reads: f.reads[:0],
+	}
 	f.nodes = append(f.nodes, b.nodes...)
 	f.entries = append(f.entries, slices.DeleteFunc(b.entries, func(e *replica.Entry) bool {
 		return slices.ContainsFunc(b.nodes, func(n *node) bool { return n.entry == e })
@@ -95,12 +103,17 @@ func (s *selector) buildFragment(f *fragment, w *workload) {
 }
 
 func (s *selector) addFragment(f *fragment, w *workload) {
-	s.services[w] = true
+	if len(f.hosts) == 0 { // otherwise a request adds the rest of the sample
+		s.services[w] = true
+	}
 	s.scope.Services[w.name] = w.coverage
 	for _, e := range f.entries {
 		s.addEntry(e)
 	}
 	s.addNodes(f.nodes...)
+	for _, topic := range f.hosts {
+		s.addHosts(topic)
+	}
 	for _, id := range f.spares {
 		s.addSpareNode(w, id)
 	}

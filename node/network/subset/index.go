@@ -28,7 +28,7 @@ const (
 	everywhere    kind = iota // the common entries, the voters, and services with literal VIPs or ports on all nodes
 	bySelector                // the selector of a published port: the services that have such a port
 	ingressNodes              // the nodes that run the ingress
-	byKey                     // a netmap.Key: the nodes and workloads that it names
+	byKey                     // the value of a netmap.Key, with its kind as the site: what it names
 	byMachine                 // an address: the site's nodes that have it
 	siteLayout                // the number of cells of the site
 	siteNodes                 // a cell's nodes; in the site's only cell, also the large services and the other tasks
@@ -41,14 +41,25 @@ const (
 	servicePools              // a large service: its pools at the site, or in the cluster
 	sparePools                // a pool: the pool of its tasks outside the site
 	poolTasks                 // a pool: the tasks of a cell
+	subcellTasks              // a cluster-wide pool: the tasks of a subcell
+	cellHosts                 // a cluster-wide pool: the nodes of a cell's tasks
 	inDomain                  // a domain: the services directly in it
+	largeDomain               // a domain: whether it has more than maxDomainNames names
 	belowDomain               // a domain: the services at any depth
 	usedTLDs                  // a domain: its entry in netmap.Scope.TLDs
 	belowPath                 // an entry of allowFrom: the workloads that it matches
 	admitting                 // an entry of allowFrom: the workloads that have it
 )
 
-func keyTopic(k netmap.Key) topicKey { return topicKey{kind: byKey, of: string(k)} }
+func keyTopic(k netmap.Key) topicKey {
+	keyKind, value := k.Split()
+	return topicKey{kind: byKey, of: value, site: keyKind}
+}
+
+// nodeTopic is the keyTopic of a netmap.NodeKey, but does not allocate.
+func nodeTopic(id netmap.NodeID) topicKey {
+	return topicKey{kind: byKey, of: string(id), site: netmap.KindNode}
+}
 
 func (k topicKey) topic() Topic { return Topic(hash(k)) }
 
@@ -59,6 +70,7 @@ type list struct {
 	nodes     sets.Set[*node]
 	workloads sets.Set[*workload]
 	tasks     sets.Set[*task]
+	hostsOf   sets.Set[*task] // a selection reads only their nodes
 	pools     sets.Set[*pool]
 	labels    []string
 
@@ -85,6 +97,7 @@ type Index struct {
 	siteCells map[string]uint32 // only for the sites that are split
 
 	workloads   map[workloadID]*workload
+	domainNames sets.Counts[string] // see countNames
 	tlds        sets.Counts[string] // see countTLDs
 	tasks       map[string]*task    // by the key of the entry
 	tasksByNode sets.Multi[netmap.NodeID, *task]
@@ -113,7 +126,7 @@ func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Inde
 		counts:    nodeCounts{sites: sets.Counts[string]{}, hostDomains: sets.Counts[string]{}, hostLabels: sets.Counts[int]{}},
 		workloads: map[workloadID]*workload{}, tlds: sets.Counts[string]{}, tasks: map[string]*task{},
 		tasksByNode: sets.Multi[netmap.NodeID, *task]{}, pools: map[poolClass]*pool{},
-		idleSelectors: make(chan *selector, runtime.NumCPU()),
+		domainNames: sets.Counts[string]{}, idleSelectors: make(chan *selector, runtime.NumCPU()),
 	}
 	x.Apply(replica.Compare(&netmap.Map{}, m), table, voters)
 	return x
@@ -126,7 +139,7 @@ type ChangedTopics map[Topic]bool
 
 // HasNode reports whether a node or its tasks have changed.
 func (c ChangedTopics) HasNode(id netmap.NodeID) bool {
-	_, node := c[keyTopic(netmap.NodeKey(id)).topic()]
+	_, node := c[nodeTopic(id).topic()]
 	_, tasks := c[topicKey{kind: nodeTasks, of: string(id)}.topic()]
 	return node || tasks
 }

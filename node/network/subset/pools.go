@@ -93,7 +93,7 @@ func (x *Index) addToPool(p *pool, t *task) {
 	}
 	p.nodes.Add(t.Node, 1)
 	if p.cells > 0 {
-		x.editCell(p, t).addTask(t)
+		x.addToCell(p, t)
 	}
 	for site, spare := range p.spares {
 		if t.host.Site != site {
@@ -108,17 +108,40 @@ func (x *Index) removeFromPool(p *pool, t *task) {
 	}
 	p.nodes.Add(t.Node, -1)
 	if p.cells > 0 {
-		x.editCell(p, t).removeTask(t)
+		x.removeFromCell(p, t)
 	}
 	for _, spare := range p.spares {
 		x.removeFromPool(spare, t)
 	}
 }
 
-func (x *Index) editCell(p *pool, t *task) *list {
+func (x *Index) addToCell(p *pool, t *task) {
 	cell := t.Node.Cell(p.cells)
 	p.editedCells.Add(cell)
-	return x.editMembers(p.cellTopic(cell))
+	x.editMembers(p.cellTopic(cell)).addTask(t)
+	if !p.hasSubcells() {
+		return
+	}
+	x.editMembers(p.subcellTopic(t.Node.Cell(p.cells * subcells))).addTask(t)
+
+	hosts := x.editMembers(p.hostsTopic(cell))
+	hosts.hostsOf.Add(t)
+	hosts.digest += t.host.entry.Digest()
+}
+
+func (x *Index) removeFromCell(p *pool, t *task) {
+	cell := t.Node.Cell(p.cells)
+	p.editedCells.Add(cell)
+	x.editMembers(p.cellTopic(cell)).removeTask(t)
+	if !p.hasSubcells() {
+		return
+	}
+	x.editMembers(p.subcellTopic(t.Node.Cell(p.cells * subcells))).removeTask(t)
+
+	hosts := x.editMembers(p.hostsTopic(cell))
+	hosts.hostsOf.Remove(t)
+	hosts.digest -= t.host.entry.Digest()
+	hosts.urgent = hosts.urgent || x.nodes[t.Node] != t.host // the node has changed or has been removed
 }
 
 // updatePool adapts a pool's cells and spare pools to its members.
@@ -143,7 +166,7 @@ func (x *Index) resizePool(p *pool, nodes int) {
 		l.pools.Remove(p)
 		l.digest -= p.digest()
 		for _, t := range p.members.Items() {
-			x.editCell(p, t).removeTask(t)
+			x.removeFromCell(p, t)
 		}
 	}
 	p.cells = cells
@@ -151,7 +174,7 @@ func (x *Index) resizePool(p *pool, nodes int) {
 		l.pools.Add(p)
 		l.digest += p.digest()
 		for _, t := range p.members.Items() {
-			x.editCell(p, t).addTask(t)
+			x.addToCell(p, t)
 		}
 	}
 }

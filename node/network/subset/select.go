@@ -14,6 +14,10 @@ const (
 	maxCommonEntries = 512
 )
 
+// maxDomainNames is the size up to which the node of a task holds all names of the task's group. Each of them costs
+// every such node an update, and makes all its other updates more expensive.
+const maxDomainNames = 512
+
 // Select returns what a node needs for its tasks and its site, and what it has requested with keys. It returns false
 // if the node should get the whole map instead.
 func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) {
@@ -65,6 +69,7 @@ type selector struct {
 	paths         map[pathUse]bool
 	handled       map[netmap.Key]bool
 	hosts         map[string]bool
+	hostLists     map[uint64]bool    // by digest; see addHosts
 	largeClients  map[*workload]bool // see addClients
 	usesHostPorts map[*workload]bool // has a key for each local workload
 
@@ -76,7 +81,7 @@ func (x *Index) newSelector(self netmap.NodeID) *selector {
 	s := x.takeSelector()
 	s.index, s.table = x, x.table
 	s.self, s.slot = self, self.Cell(1<<31)
-	for _, n := range s.read(keyTopic(netmap.NodeKey(self))).nodes.Items() {
+	for _, n := range s.read(nodeTopic(self)).nodes.Items() {
 		s.site = n.Site
 	}
 	return s
@@ -155,7 +160,7 @@ func (s *selector) addCommon() {
 
 // addPublished adds the services whose ports are open on some nodes, including this one.
 func (s *selector) addPublished() {
-	for _, n := range s.read(keyTopic(netmap.NodeKey(s.self))).nodes.Items() {
+	for _, n := range s.read(nodeTopic(s.self)).nodes.Items() {
 		for _, key := range n.Selectors {
 			for _, w := range s.read(topicKey{kind: bySelector, of: key}).workloads.Items() {
 				s.addService(w)
@@ -193,8 +198,21 @@ func (s *selector) addLocalTasks() {
 		s.addClients(w, hostPorts)
 		s.addServers(w)
 		for _, domain := range w.domains {
-			s.addDomain(domain)
+			s.addSearchDomain(domain)
 		}
+	}
+}
+
+// addSearchDomain adds the domain of a local task's group. The names of a large one are fetched on demand.
+func (s *selector) addSearchDomain(domain string) {
+	if _, added := s.scope.TLDs[domain]; added {
+		return
+	}
+	s.read(topicKey{kind: largeDomain, of: domain})
+	if s.index.isLargeDomain(domain) {
+		s.addTLDs(domain)
+	} else {
+		s.addDomain(domain)
 	}
 }
 

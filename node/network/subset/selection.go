@@ -67,7 +67,7 @@ func makeSelector() *selector {
 		selected: map[*replica.Entry]bool{}, added: map[*replica.Entry]bool{},
 		replaced: map[string]*replica.Entry{}, changes: replica.Entries{},
 		services: map[*workload]bool{}, paths: map[pathUse]bool{},
-		handled: map[netmap.Key]bool{}, hosts: map[string]bool{},
+		handled: map[netmap.Key]bool{}, hosts: map[string]bool{}, hostLists: map[uint64]bool{},
 		largeClients: map[*workload]bool{}, usesHostPorts: map[*workload]bool{},
 		scope: netmap.Scope{
 			Services: map[string]netmap.Coverage{}, Spares: map[string][]netmap.NodeID{}, TLDs: map[string][]string{},
@@ -97,6 +97,7 @@ func (s *selector) reset() {
 	clear(s.services)
 	clear(s.handled)
 	clear(s.hosts)
+	clear(s.hostLists)
 	clear(s.largeClients)
 	clear(s.usesHostPorts)
 	clear(s.scope.Services)
@@ -169,6 +170,19 @@ func (sel Selection) UpdateSince(old *Held) (u replica.Update, canWait bool) {
 	}
 	u.Entries = s.changes
 	return u, s.table.CanWaitReplacing(u, s.self, func(key string) *replica.Entry { return s.replaced[key] })
+}
+
+// CanWaitExceptForNewServices is like the result of UpdateSince, which must have been called. It ignores the scope and
+// the entries of added services.
+func (sel Selection) CanWaitExceptForNewServices() bool {
+	s := sel.selector
+	for key, value := range s.changes {
+		isNewService := replica.IsServiceKey(key) && s.replaced[key] == nil
+		if !isNewService && key != s.encodedScope.Key && !s.table.CanWaitFor(key, value, s.self, s.replaced[key]) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *entrySet) markAdded(entries replica.Part) {

@@ -56,8 +56,10 @@ func (x *Index) applyServices(changed map[string]*netmap.Service) {
 	for name, s := range changed {
 		w := x.editWorkload(workloadID{name: name})
 		x.countTLDs(w, -1)
+		x.countNames(w, -1)
 		w.Service, w.entry = s, x.table.Entry(replica.ServiceKey(name))
 		x.countTLDs(w, 1)
+		x.countNames(w, 1)
 	}
 }
 
@@ -160,6 +162,23 @@ func (x *Index) listNames(w *workload) {
 		x.edit(topicKey{kind: belowDomain, of: domain}).addWorkload(w)
 	}
 }
+
+// countNames counts a service's names for the domains that they are directly in.
+func (x *Index) countNames(w *workload, change int) {
+	if w.Service == nil {
+		return
+	}
+	for _, name := range append(w.AliasNames(), w.name) {
+		domain := parentDomain(name)
+		wasLarge := x.isLargeDomain(domain)
+		x.domainNames.Add(domain, change)
+		if x.isLargeDomain(domain) != wasLarge {
+			x.edit(topicKey{kind: largeDomain, of: domain}).digest ^= 1
+		}
+	}
+}
+
+func (x *Index) isLargeDomain(domain string) bool { return x.domainNames[domain] > maxDomainNames }
 
 // countTLDs counts the domains above a service's names that are named like a top-level domain.
 func (x *Index) countTLDs(w *workload, change int) {
