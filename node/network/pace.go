@@ -20,18 +20,27 @@ const (
 	// The interval is multiplied by a factor of up to 1 that differs between followers. Otherwise the leader would
 	// send all of them a large update at the same moment, which can delay its Raft heartbeats.
 	minDeferrableFactor = 0.6
+	// Each of these updates takes this many tokens. A selection that finds nothing to send takes one.
+	deferrableTokens = 2
+
+	// There are only a few voters, so their interval depends only on their own work, which grows with the map.
+	voterIntervalPerEntry = 400 * time.Microsecond
 )
 
 // pacer decides when one follower is sent its next update.
 type pacer struct {
 	urgent, deferrable *rate.Limiter
 	deferrableFactor   float64
+	voterEntries       int // the size of the map if the follower is a voter, and otherwise zero
 }
 
 func newPacer() *pacer {
 	every := rate.Every(mapdelay.MaxUpdateInterval)
-	factor := minDeferrableFactor + rand.Float64()*(1-minDeferrableFactor)
-	return &pacer{rate.NewLimiter(every, urgentBurst), rate.NewLimiter(every, deferrableBurst), factor}
+	return &pacer{
+		urgent:           rate.NewLimiter(every, urgentBurst),
+		deferrable:       rate.NewLimiter(every*deferrableTokens, deferrableBurst*deferrableTokens),
+		deferrableFactor: minDeferrableFactor + rand.Float64()*(1-minDeferrableFactor),
+	}
 }
 
 // delay returns how long an update has to wait. If the result is zero, the update counts as sent.
@@ -39,16 +48,45 @@ func (p *pacer) delay(now time.Time, followers int, canWait bool) time.Duration 
 	if followers <= mapdelay.SmallCluster {
 		return 0
 	}
-	delays := mapdelay.For(followers)
-	limiter, interval := p.urgent, delays.UpdateInterval
+	limiter, interval, tokens := p.urgent, mapdelay.For(followers).UpdateInterval, 1
 	if canWait {
-		limiter, interval = p.deferrable, time.Duration(p.deferrableFactor*float64(delays.DeferrableInterval))
+		limiter, interval, tokens = p.deferrable, p.deferrableInterval(followers), deferrableTokens
 	}
-	limiter.SetLimitAt(now, rate.Every(interval))
-	if limiter.AllowN(now, 1) {
+	wait := untilAvailable(limiter, now, tokens, interval)
+	if wait == 0 {
+		limiter.AllowN(now, tokens)
+	}
+	return wait
+}
+
+// deferrableDelay returns how long an update that can wait would have to. It counts nothing as sent.
+func (p *pacer) deferrableDelay(now time.Time, followers int) time.Duration {
+	if followers <= mapdelay.SmallCluster {
 		return 0
 	}
-	return max(time.Millisecond, time.Duration((1-limiter.TokensAt(now))*float64(interval)))
+	return untilAvailable(p.deferrable, now, deferrableTokens, p.deferrableInterval(followers))
+}
+
+// countEmptySelection records that a change that can wait has caused a selection, but no update.
+func (p *pacer) countEmptySelection(now time.Time) { p.deferrable.AllowN(now, 1) }
+
+func (p *pacer) deferrableInterval(followers int) time.Duration {
+	delays := mapdelay.For(followers)
+	interval := time.Duration(p.deferrableFactor * float64(delays.DeferrableInterval))
+	if p.voterEntries == 0 {
+		return interval
+	}
+	return min(interval, max(delays.UpdateInterval, time.Duration(p.voterEntries)*voterIntervalPerEntry))
+}
+
+// untilAvailable makes a limiter gain the given tokens per interval, and returns the time until it has that many.
+func untilAvailable(limiter *rate.Limiter, now time.Time, tokens int, interval time.Duration) time.Duration {
+	limiter.SetLimitAt(now, rate.Every(interval)*rate.Limit(tokens))
+	missing := 1 - limiter.TokensAt(now)/float64(tokens)
+	if missing <= 0 {
+		return 0
+	}
+	return max(time.Millisecond, time.Duration(missing*float64(interval)))
 }
 
 // nextUrgent returns the earliest time at which an urgent update may be sent. It saves computing one before then.

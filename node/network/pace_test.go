@@ -132,6 +132,32 @@ func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
 	}
 }
 
+func TestVoterWaitsInProportionToTheSizeOfTheMap(t *testing.T) {
+	for entries, want := range map[int]time.Duration{
+		3000: mapdelay.MaxUpdateInterval, 20_000: 20_000 * voterIntervalPerEntry,
+	} {
+		p, now := newPacer(), time.Unix(1e9, 0)
+		p.voterEntries = entries
+		for range deferrableBurst {
+			p.delay(now, 2000, true)
+		}
+		if got := p.delay(now, 2000, true); got != want {
+			t.Errorf("with %d entries, an update waits for %v, want %v", entries, got, want)
+		}
+	}
+}
+
+func TestEmptySelectionsDelayTheNextOne(t *testing.T) {
+	p, now := newPacer(), time.Unix(1e9, 0)
+	selections := 0
+	for ; p.deferrableDelay(now, 2000) == 0 && selections < 100; selections++ {
+		p.countEmptySelection(now)
+	}
+	if selections > deferrableBurst*deferrableTokens || p.delay(now, 2000, false) != 0 {
+		t.Errorf("%d selections were not delayed, or an urgent update is", selections)
+	}
+}
+
 func TestWorkersSwitchToTheWholeMapGraduallyEvenAfterReconnecting(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		const size, groups = wholeMapNodes + 1, 600

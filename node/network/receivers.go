@@ -13,7 +13,7 @@ import (
 // Receivers computes the updates that the leader would send to a set of followers, for simulations. It shares the
 // leader's subscriptions, selection and encoding, but signs no entries. The zero value is empty.
 type Receivers struct {
-	// Now enables pacing, if it is set. All updates count as urgent, so the leader would send no more than Receivers.
+	// Now enables pacing, if it is set. Each selection counts as an urgent update, even if it finds no change.
 	Now func() time.Time
 
 	followers   map[netmap.NodeID]*receiver
@@ -90,11 +90,11 @@ func (r *Receivers) Send(s *Snapshot, send func(id netmap.NodeID, frame []byte))
 		if err != nil {
 			return err
 		}
-		if encoded == nil {
-			continue
-		}
 		if r.Now != nil && !reconnect {
 			f.pace.delay(now, len(r.followers), false)
+		}
+		if encoded == nil {
+			continue
 		}
 		send(f.id, encoded.data[framePrefix:])
 		encoded.release()

@@ -1,15 +1,20 @@
 package network
 
 import (
+	"context"
+	"crypto/sha256"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/node/frameworks/services"
 	"muster/node/netmap"
 	"muster/node/netmap/mapdelay"
 	"muster/node/network/backends"
+	"muster/node/network/ipam"
 	"muster/node/network/replica"
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -96,6 +101,74 @@ func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing
 		c.settle()
 		if slices.ContainsFunc(mapOf(client).Services[vipName].Backends, func(b netmap.Backend) bool { return b.Task == moved.Task }) {
 			c.Errorf("the client still uses the killed task %s", moved.Task)
+		}
+	})
+}
+
+// joinLargeCluster adds enough nodes for partial maps and pacing, and returns the first.
+func (c *testCluster) joinLargeCluster() *Follower {
+	var followers []*Follower
+	for i := range wholeMapNodes + 1 {
+		c.admit(fmt.Sprint(i))
+		f, _ := c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true, withExtent(PartialExtent))
+		followers = append(followers, f)
+	}
+	c.settle()
+	return followers[0]
+}
+
+func TestChangesThatCanWaitCauseNoSelectionBeforeTheirUpdateIsDue(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		client := c.joinLargeCluster()
+		c.launch("1", "/web:80")
+		client.Request(netmap.NameKey(vipName))
+		c.settle()
+		for i := range deferrableBurst + 1 {
+			c.addTask(fmt.Sprint(2+i), "/web:80")
+			synctest.Sleep(100 * time.Millisecond)
+		}
+		c.wantBackends(client, 1+deferrableBurst)
+		c.leader.mu.Lock()
+		changes := c.leader.followers["0"].changes
+		c.leader.mu.Unlock()
+		if changes != deferrable {
+			c.Error("the last change has caused a selection")
+		}
+
+		synctest.Sleep(mapdelay.For(wholeMapNodes + 1).DeferrableInterval)
+		c.wantBackends(client, 2+deferrableBurst)
+		c.killTask("1", "/web:80")
+		synctest.Sleep(100 * time.Millisecond)
+		c.wantBackends(client, 1+deferrableBurst)
+	})
+}
+
+func TestServicesThatComeToTheSiteAreBatchedButCanBeFetched(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const services = 8
+		c.joinLargeCluster()
+		atSite := func(cfg *FollowerConfig) {
+			key := sha256.Sum256([]byte(cfg.Local.FromLeader().Self))
+			machine := netip.AddrFrom4([4]byte{192, 168, 2, key[0]})
+			cfg.Report = func(context.Context) (*ipam.Report, <-chan struct{}, error) {
+				return &ipam.Report{Key: key[:], Machine: machine, Site: "shop", Needs: 1}, nil, nil
+			}
+		}
+		c.joinPartial("server", atSite)
+		client, _ := c.joinPartial("client", atSite)
+
+		for i := range services {
+			c.addTask("server", fmt.Sprintf("/s%d:80", i))
+			synctest.Sleep(100 * time.Millisecond)
+		}
+		if got := len(mapOf(client).Services); got != deferrableBurst {
+			c.Errorf("the client has %d services right after they started, want %d", got, deferrableBurst)
+		}
+		if err := c.fetch(client, netmap.NameKey("s7.kafka."+netmap.VIPDomain)); err != nil {
+			c.Fatal(err)
+		}
+		if got := len(mapOf(client).Services); got != services {
+			c.Errorf("the client has %d services after a fetch, want %d", got, services)
 		}
 	})
 }

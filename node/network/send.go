@@ -28,6 +28,8 @@ type version struct {
 	whole *replica.Table
 	part  subset.Selection
 	keys  []netmap.Key // the request that part answers
+
+	changes urgency // since the follower's previous version
 }
 
 // heldVersion is the version that a follower has been sent. Unlike a version, it outlasts the selection.
@@ -97,8 +99,9 @@ func (r request) getsPart(nodes int) bool {
 // the changes of that map.
 func (l *Leader) versionFor(f *follower) *version {
 	l.mu.Lock()
-	latest, answered, r := l.latest, f.answered, f.request
+	latest, answered, r, changes := l.latest, f.answered, f.request, f.changes
 	f.delayed = false
+	f.changes = unchanged
 	l.mu.Unlock()
 	if latest == nil || !answered {
 		return nil
@@ -123,7 +126,9 @@ func (l *Leader) versionFor(f *follower) *version {
 	l.subscribers.set(f, v.part.Topics)
 	if l.latest != latest {
 		notify(f.wake)
+		f.changes = maybeUrgent
 	}
+	v.changes = changes
 	return v
 }
 
@@ -179,7 +184,9 @@ type sender struct {
 	sentEntry   []byte
 	voter       bool
 	ingress     bool
+	unsent      urgency          // of the changes since the sent version
 	due         <-chan time.Time // fires when an update that was delayed may be sent
+	resume      <-chan time.Time // see markSent
 	selectAfter time.Time        // until then, changes of the map cause no new selection
 }
 
@@ -197,6 +204,10 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 		case <-f.requested:
 			queue = slots.priority
 		case <-s.due:
+		case <-s.resume:
+			if !s.leader.stopDeferring(f) {
+				continue
+			}
 		case <-f.wholeTimer:
 		case <-wake:
 			if wait := time.Until(s.selectAfter); wait > 0 {
@@ -213,16 +224,22 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, err error) {
 	l, f := s.leader, s.follower
 	drain(f.wake) // this call covers the changes during the wait for a slot
-	s.due, s.selectAfter = nil, time.Time{}
+	s.due, s.resume, s.selectAfter = nil, nil, time.Time{}
 	next := l.versionFor(f)
 	if next == nil {
 		return nil, nil
 	}
 	defer next.part.Release()
+	s.unsent = max(s.unsent, next.changes)
+
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
 	s.ingress, s.voter = f.request.Ingress, l.latest != nil && slices.Contains(l.latest.voters, f.id)
 	l.mu.Unlock()
+	s.pace.voterEntries = 0
+	if s.voter && next.whole != nil {
+		s.pace.voterEntries = next.whole.Len()
+	}
 	signed, err := s.signer.sign(l.cluster, f.id, next.nodeEntry(f.id))
 	if err != nil {
 		return nil, fmt.Errorf("sign the node's entry: %w", err)
@@ -230,16 +247,21 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 	if !slices.Equal(signed, s.sentEntry) {
 		u.SignedEntry = signed
 	}
+
 	onlyMap := u.Problem == s.sentProblem && u.SignedEntry == nil
 	canWait, requested := false, false
 	if s.sent == nil {
 		u.Update = next.updateFromDigests(s.digests)
 	} else {
-		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && onlyMap {
-			s.sent.set(next)
-			return nil, nil
-		}
+		u.Update, canWait = s.updateTo(next)
 		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
+	}
+	if s.sent != nil && u.Empty() && onlyMap {
+		if s.unsent == deferrable {
+			s.pace.countEmptySelection(time.Now())
+		}
+		s.markSent(next, followers)
+		return nil, nil
 	}
 	if !requested { // otherwise a connection is waiting for the response
 		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
@@ -247,20 +269,57 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 			if next.whole == nil || !canWait {
 				s.selectAfter = time.Now().Add(min(wait, mapdelay.For(followers).UpdateInterval))
 			}
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			f.delayed = true
+			l.startDeferring(f)
 			return nil, nil
 		}
 	}
+
 	s.selectAfter = s.pace.nextUrgent(time.Now())
 	write, err = s.encode(ctx, u, next)
+	s.markSent(next, followers)
+	s.sentProblem, s.sentEntry = u.Problem, signed
+	return write, err
+}
+
+// updateTo returns the update that turns the sent version into next, and whether the follower can wait for it.
+func (s *sender) updateTo(next *version) (u replica.Update, canWait bool) {
+	u, canWait = next.updateSince(s.sent, s.follower.id)
+	if canWait || s.unsent != deferrable || next.whole != nil || s.sent.whole != nil {
+		return u, canWait
+	}
+	// No urgent topic has changed, so a new service is in the update only because it has come to the site. The follower
+	// fetches it if it needs it earlier.
+	return u, next.part.CanWaitExceptForNewServices()
+}
+
+// markSent records that the follower has a version. Until it may be sent another update that can wait, such changes
+// cause no selection.
+func (s *sender) markSent(v *version, followers int) {
 	if s.sent == nil {
 		s.sent = &heldVersion{}
 	}
-	s.sent.set(next)
-	s.sentProblem, s.sentEntry = u.Problem, signed
-	return write, err
+	s.sent.set(v)
+	s.unsent = unchanged
+
+	if wait := s.pace.deferrableDelay(time.Now(), followers); wait > 0 {
+		s.resume = time.After(wait)
+		s.leader.startDeferring(s.follower)
+	}
+}
+
+// startDeferring keeps changes that can wait from waking a follower's sender, which must have set a timer.
+func (l *Leader) startDeferring(f *follower) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f.delayed = true
+}
+
+// stopDeferring reports whether the follower's map may have changed since its last selection.
+func (l *Leader) stopDeferring(f *follower) (changed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f.delayed = false
+	return f.changes != unchanged
 }
 
 // encode returns a function that writes u, which turns the sent version into next.

@@ -30,8 +30,9 @@ type follower struct {
 
 	observed netip.Addr // the last known source address of the node's connections, if any
 	request  request
-	answered bool // at least one request has been applied, so the map may be sent to the node
-	delayed  bool // its sender has a timer for an update that the pacer has delayed
+	answered bool    // at least one request has been applied, so the map may be sent to the node
+	delayed  bool    // its sender has a timer for the next update that can wait
+	changes  urgency // of the changes to its map since the last selection
 	problem  string
 
 	topics  []subset.Topic // see subscribers
@@ -44,6 +45,15 @@ type follower struct {
 	wholeAfter time.Time        // see wholeMapDue
 	wholeTimer <-chan time.Time // fires at wholeAfter
 }
+
+// urgency classifies the changes that a follower has not been sent yet. The most urgent one counts.
+type urgency int
+
+const (
+	unchanged   urgency = iota
+	deferrable          // none is urgent or concerns the follower's own node
+	maybeUrgent         // the content of the update decides
+)
 
 // pendingRequest is a follower's request that the current update of the map is applying.
 type pendingRequest struct {
@@ -111,8 +121,14 @@ func (l *Leader) publish(next *Snapshot, requests []*pendingRequest) (affected i
 		notify(r.from.requested)
 	}
 	l.subscribers.visitAffected(l.latest, next, func(f *follower, canWait bool) {
+		change := maybeUrgent
+		if canWait && !next.changed.HasNode(f.id) {
+			change = deferrable
+		}
+		f.changes = max(f.changes, change)
+
 		alreadyWoken := len(f.wake) > 0
-		if alreadyWoken || (f.delayed && canWait && !next.changed.HasNode(f.id)) {
+		if alreadyWoken || (f.delayed && change == deferrable) {
 			return
 		}
 		notify(f.wake)
