@@ -177,5 +177,10 @@ func (f *Follower) publish() {
 			f.lookedUp = nil
 		}
 	}
-	f.Local.Set(keepUnknownTasks(f.Local.FromLeader(), f.withPresentedNodes(m)))
+	m = keepUnknownTasks(f.Local.FromLeader(), f.withPresentedNodes(m))
+	if m == f.replicated {
+		f.Local.setWithEntries(m, f.table)
+	} else {
+		f.Local.Set(m)
+	}
 }

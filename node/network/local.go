@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"muster/node/netmap"
+	"muster/node/network/replica"
 )
 
 // LocalMap holds this node's current copy of the network map. It is safe for concurrent use.
@@ -14,6 +15,8 @@ type LocalMap struct {
 	current    *netmap.Map
 	fromLeader *netmap.Map // current without corrections
 	changed    chan struct{}
+
+	table *replica.Table // the entries of fromLeader; nil if they are unknown
 }
 
 // NewLocalMap returns a Local that holds m.
@@ -29,11 +32,25 @@ func (l *LocalMap) Map() (m *netmap.Map, changed <-chan struct{}) {
 }
 
 // Set replaces the map.
-func (l *LocalMap) Set(m *netmap.Map) {
+func (l *LocalMap) Set(m *netmap.Map) { l.setWithEntries(m, nil) }
+
+// setWithEntries is like Set. table holds the entries of m, or is nil.
+func (l *LocalMap) setWithEntries(m *netmap.Map, table *replica.Table) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fromLeader = m
+	l.table = table
 	l.publish(m)
+}
+
+// entriesOf returns the entries of a version of the map, or nil if they are unknown.
+func (l *LocalMap) entriesOf(m *netmap.Map) *replica.Table {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if m != l.fromLeader {
+		return nil
+	}
+	return l.table
 }
 
 // FromLeader returns the map without corrections.

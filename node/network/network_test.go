@@ -270,7 +270,8 @@ func TestLiteralVIPCannotCaptureClusterAddresses(t *testing.T) {
 func TestSavedMap(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "network")
 	block := []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")}
-	if err := save(dir, &netmap.Map{Self: "a", Nodes: map[netmap.NodeID]*netmap.Node{"a": {Blocks: block}}}); err != nil {
+	saved := &netmap.Map{Self: "a", Nodes: map[netmap.NodeID]*netmap.Node{"a": {Blocks: block}}}
+	if err := save(dir, saved, nil); err != nil {
 		t.Fatal(err)
 	}
 	if m, _ := LoadLocalMap(dir, "a", quiet).Map(); m.Local() == nil {

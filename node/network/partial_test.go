@@ -68,7 +68,7 @@ func TestWorkerFollowsOnlyWhatItHasFetched(t *testing.T) {
 
 		stop()
 		dir := c.TempDir()
-		if err := save(dir, mapOf(a)); err != nil {
+		if err := save(dir, mapOf(a), nil); err != nil {
 			c.Fatal(err)
 		}
 		saved := LoadLocalMap(dir, "a", quiet).FromLeader()

@@ -14,6 +14,7 @@ import (
 
 	"muster/isolate/lib/durable"
 	"muster/node/netmap"
+	"muster/node/network/replica"
 )
 
 const saveRetryInterval = 5 * time.Second
@@ -42,7 +43,7 @@ func (l *LocalMap) Save(ctx context.Context, dir string, log *slog.Logger) {
 		m, changed := l.Map()
 		var retry <-chan time.Time
 		if m != saved {
-			err := save(dir, m)
+			err := save(dir, m, l.entriesOf(m))
 			if err == nil {
 				saved = m
 			} else {
@@ -67,21 +68,31 @@ func isWorse(err, previous error) bool {
 	return err != nil && previous == nil || errors.Is(err, errMapNotShared) && !errors.Is(previous, errMapNotShared)
 }
 
-func save(dir string, m *netmap.Map) error {
+// save writes m to its file. table holds the entries of m, or is nil.
+func save(dir string, m *netmap.Map, table *replica.Table) error {
 	path := filepath.Join(dir, netmap.File)
-	if _, err := os.Stat(path); err != nil && len(m.Nodes)+len(m.Services)+len(m.Groups) == 0 {
-		return nil // do not create the file on a node that does not use the cluster network
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
 	previous := netmap.SubstitutePath(dir)
+	if previous == "" { // there is no file yet
+		if len(m.Nodes)+len(m.Services)+len(m.Groups) == 0 {
+			return nil // do not create the file on a node that does not use the cluster network
+		}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+	}
+
 	// The whole map of a large cluster has tens of megabytes, so it is not encoded in memory.
 	err := durable.WriteStream(path, 0o600, func(w io.Writer) error {
+		if table != nil {
+			return table.WriteMap(w, m)
+		}
 		return jsonv2.MarshalWrite(w, m, json.DefaultOptionsV1())
 	})
+	if err == nil {
+		return os.RemoveAll(previous)
+	}
 	switch substitute := netmap.SubstitutePath(dir); {
-	case err == nil || substitute != previous:
+	case substitute != previous:
 		return errors.Join(err, os.RemoveAll(previous))
 	case substitute != "":
 		// The tunnel and DNS learn of fetched entries only through a file, so no first connection would work.

@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"syscall"
 	"testing"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"muster/isolate/isolatetest"
 	"muster/isolate/lib/durable"
 	"muster/node/netmap"
+	"muster/node/network/replica"
 )
 
 func TestWatchersFollowTheMapWhileTheDiskIsFull(t *testing.T) {
@@ -47,7 +50,7 @@ func TestWatchersFollowTheMapWhileTheDiskIsFull(t *testing.T) {
 			mount(syscall.MS_REMOUNT, "size=1m")
 			want = nil
 		}
-		if err := save(dir, &netmap.Map{Self: next[m.Self]}); !errors.Is(err, want) {
+		if err := save(dir, &netmap.Map{Self: next[m.Self]}, nil); !errors.Is(err, want) {
 			t.Fatalf("saving the map %q returned %v, want %v", next[m.Self], err, want)
 		}
 	})
@@ -80,7 +83,7 @@ func TestSaveReportsAMapThatItCouldNotShare(t *testing.T) {
 	}
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
 	m := &netmap.Map{Nodes: map[netmap.NodeID]*netmap.Node{"a": {}}}
-	if err := save(dir, m); !errors.Is(err, errMapNotShared) || !errors.Is(err, syscall.EROFS) {
+	if err := save(dir, m, nil); !errors.Is(err, errMapNotShared) || !errors.Is(err, syscall.EROFS) {
 		t.Errorf("got %v, want both the cause and the consequence", err)
 	}
 }
@@ -104,11 +107,68 @@ func TestDeleteStateDeletesTheSubstitute(t *testing.T) {
 func TestStreamedMapFileHasTheSameBytesAndAValidChecksum(t *testing.T) {
 	dir, m := t.TempDir(), newFleet(t, 30).builder.Map()
 	want, err := json.Marshal(m)
-	if err := errors.Join(err, save(dir, m)); err != nil {
+	if err := errors.Join(err, save(dir, m, nil)); err != nil {
 		t.Fatal(err)
 	}
 	got, err := durable.ReadVerified(filepath.Join(dir, netmap.File))
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("got %d bytes and the error %v, want the %d bytes of json.Marshal", len(got), err, len(want))
 	}
+}
+
+// replicate returns a map as a follower has it, and its entries.
+func replicate(t *testing.T, m *netmap.Map) (*netmap.Map, *replica.Table) {
+	entries, err := replica.Diff(&netmap.Map{}, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err = replica.Apply(&netmap.Map{Self: "self", SignedEntry: []byte("signed")}, entries)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m, new(replica.Table).WithChanges(entries)
+}
+
+func TestMapFileThatIsWrittenFromEntriesHasTheSameMap(t *testing.T) {
+	m := newFleet(t, 30).builder.Map()
+	m.Services[`"empty"`] = &netmap.Service{Name: `"empty"`, VIP: m.Services["s0.muster"].VIP}
+	m.Groups = map[string]*netmap.Group{"/a": {Isolated: true}}
+	m.Scope = &netmap.Scope{Cells: 2}
+	m, table := replicate(t, m)
+
+	for name, table := range map[string]*replica.Table{"all entries": table, "missing entries": {}} {
+		dir := t.TempDir()
+		if err := save(dir, m, table); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := netmap.Load(dir); err != nil || !reflect.DeepEqual(got, m) {
+			t.Errorf("%s: the file has another map (error: %v)", name, err)
+		}
+	}
+}
+
+func TestWritingAMapFromEntriesAllocatesNothingPerEntry(t *testing.T) {
+	m, table := replicate(t, newFleet(t, 30).builder.Map())
+	allocations := testing.AllocsPerRun(10, func() {
+		if err := table.WriteMap(io.Discard, m); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if allocations > 25 {
+		t.Errorf("got %v allocations for %d entries, want at most 25", allocations, table.Len())
+	}
+}
+
+func TestFollowerProvidesTheEntriesOfAnUncorrectedMapOnly(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		a := c.join("a")
+		m := mapOf(a)
+		if _, table := a.replica(); a.Local.entriesOf(m) != table {
+			c.Error("the leader's map has no entries")
+		}
+		a.Local.Correct(m, new(*m))
+		if a.Local.entriesOf(mapOf(a)) != nil {
+			c.Error("a corrected map has the entries of the leader's")
+		}
+	})
 }

@@ -189,7 +189,7 @@ func TestPresentedNodeIsRevocableAfterRestart(t *testing.T) {
 		runCluster(t, func(c *testCluster) {
 			server, _ := c.joinServerWithPresentedPeer()
 			dir := c.TempDir()
-			if err := save(dir, mapOf(server)); err != nil {
+			if err := save(dir, mapOf(server), nil); err != nil {
 				c.Fatal(err)
 			}
 			saved, _ := LoadLocalMap(dir, "server", quiet).Map()

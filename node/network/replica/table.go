@@ -31,7 +31,7 @@ type Update struct {
 // Empty reports whether the update changes nothing.
 func (u Update) Empty() bool { return len(u.Reset) == 0 && len(u.Entries) == 0 }
 
-func bucketOf(key string) int {
+func bucketOf[K string | []byte](key K) int {
 	h := fnv.New32a()
 	h.Write([]byte(key))
 	return int(h.Sum32() % numBuckets)

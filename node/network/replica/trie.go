@@ -34,12 +34,12 @@ func (t *trie) orEmpty() trie {
 	return *t
 }
 
-func (t *trie) get(key string, path uint64, depth int) *Entry {
+func (t *trie) get[K string | []byte](key K, path uint64, depth int) *Entry {
 	for ; t != nil && t.children != nil; depth++ {
 		t = t.children[childAt(path, depth)]
 	}
 	for _, e := range t.orEmpty().entries {
-		if e.path == path && e.Key == key {
+		if e.path == path && e.Key == string(key) {
 			return e
 		}
 	}
