@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"muster/isolate/lib/backoff"
@@ -21,11 +22,22 @@ func (f *Feature) trackAgents(ctx context.Context) {
 	}
 	for members := f.cfg.Mesh.Directory(); ctx.Err() == nil; backoff.Sleep(ctx, trackAgentsPause) {
 		membersChanged := members.Changed()
-		_, mapChanged := f.Local.Map()
-		f.setAgentOwners()
+		f.awaitOtherNodes(ctx, f.setAgentOwners(), membersChanged)
+	}
+}
+
+// awaitOtherNodes returns when the nodes of the map differ from those of old, or when the members change.
+func (f *Feature) awaitOtherNodes(ctx context.Context, old *netmap.Map, membersChanged <-chan struct{}) {
+	for {
+		m, mapChanged := f.Local.Map()
+		if !maps.Equal(m.Nodes, old.Nodes) {
+			return
+		}
 		select {
 		case <-ctx.Done():
+			return
 		case <-membersChanged:
+			return
 		case <-mapChanged:
 		}
 	}

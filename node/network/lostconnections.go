@@ -69,22 +69,17 @@ func (l lostTasks) serves(f cluster.Flow) bool {
 	})
 }
 
-// instanceKey identifies an instance across its tasks.
-type instanceKey struct {
-	service string
-	index   int
-}
-
 // lossDetector finds lost tasks in successive versions of the map.
 type lossDetector struct {
 	previous *netmap.Map
 	dead     map[netmap.NodeID]bool // the nodes that neither the leader nor the tunnel reaches
-	// former holds each instance's last backend that has left the map. A recovery can follow much later.
-	former map[instanceKey]formerBackend
+	// former holds each instance's last backend that has left the map, by service and index. A recovery can follow
+	// much later.
+	former map[string]map[int]formerBackend
 }
 
 func newLossDetector() *lossDetector {
-	return &lossDetector{previous: &netmap.Map{}, former: map[instanceKey]formerBackend{}}
+	return &lossDetector{previous: &netmap.Map{}, former: map[string]map[int]formerBackend{}}
 }
 
 // observe returns the tasks that have been lost since the last call. unreachable holds the tunnel's unresponsive peers.
@@ -129,27 +124,34 @@ func (d *lossDetector) recordFormerBackends(m *netmap.Map) {
 		if s == nil || s == old {
 			continue
 		}
-		current := make(map[string]bool, len(s.Backends))
-		for _, b := range s.Backends {
-			current[b.Task] = true
-		}
-		for _, b := range old.Backends {
-			if b.Index != nil && !current[b.Task] {
-				d.former[instanceKey{name, *b.Index}] = formerBackend{b, old.VIP}
+		for b, successor := range pairBackends(old.Backends, s.Backends) {
+			if b.Index == nil || successor != nil {
+				continue
 			}
+			if d.former[name] == nil {
+				d.former[name] = map[int]formerBackend{}
+			}
+			d.former[name][*b.Index] = formerBackend{*b, old.VIP}
 		}
 	}
 }
 
 // takeLeftBehind returns and deletes the former backends that a recovery has replaced.
 func (d *lossDetector) takeLeftBehind(m *netmap.Map) (backends []formerBackend) {
-	for key, b := range d.former {
-		switch s := m.Services[key.service]; {
-		case s == nil:
-			delete(d.former, key)
-		case slices.Contains(s.LeftBehind, b.Task):
-			delete(d.former, key)
-			backends = append(backends, b)
+	for name, instances := range d.former {
+		s := m.Services[name]
+		if s == nil {
+			delete(d.former, name)
+			continue
+		}
+		if len(s.LeftBehind) == 0 {
+			continue
+		}
+		for index, b := range instances {
+			if slices.Contains(s.LeftBehind, b.Task) {
+				delete(instances, index)
+				backends = append(backends, b)
+			}
 		}
 	}
 	return backends

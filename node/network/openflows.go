@@ -1,6 +1,7 @@
 package network
 
 import (
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -87,18 +88,44 @@ func lostEntries(old, next *netmap.Map) loss {
 		if old.Coverage(name) == netmap.NameOnly || next.Coverage(name) == netmap.AllBackends {
 			continue
 		}
-		for _, b := range s.Backends {
-			l.backends[[2]netip.Addr{s.VIP, b.Address}] = true
+		if s == next.Services[name] && next.Coverage(name) != netmap.NameOnly {
+			continue
 		}
-		if kept := next.Services[name]; kept == nil || next.Coverage(name) == netmap.NameOnly {
+		var kept []netmap.Backend
+		if next.Services[name] == nil || next.Coverage(name) == netmap.NameOnly {
 			l.addresses[netip.PrefixFrom(s.VIP, 32)] = true
 		} else {
-			for _, b := range kept.Backends {
-				delete(l.backends, [2]netip.Addr{s.VIP, b.Address})
+			kept = next.Services[name].Backends
+		}
+		for b, successor := range pairBackends(s.Backends, kept) {
+			if successor != nil && successor.Address == b.Address {
+				continue
+			}
+			if !slices.ContainsFunc(kept, func(k netmap.Backend) bool { return k.Address == b.Address }) {
+				l.backends[[2]netip.Addr{s.VIP, b.Address}] = true
 			}
 		}
 	}
 	return l
+}
+
+// pairBackends yields each backend of old with the one of next that has the same task, or with nil. Both lists are
+// sorted by task.
+func pairBackends(old, next []netmap.Backend) iter.Seq2[*netmap.Backend, *netmap.Backend] {
+	return func(yield func(b, successor *netmap.Backend) bool) {
+		for i := range old {
+			for len(next) > 0 && next[0].Task < old[i].Task {
+				next = next[1:]
+			}
+			var successor *netmap.Backend
+			if len(next) > 0 && next[0].Task == old[i].Task {
+				successor = &next[0]
+			}
+			if !yield(&old[i], successor) {
+				return
+			}
+		}
+	}
 }
 
 func (l loss) keysFor(ranges netmap.Ranges, flows []cluster.Flow) []netmap.Key {

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"maps"
 	"slices"
@@ -72,7 +73,7 @@ func (d *decoder) decode(key string, value json.RawMessage) error {
 		name, task, _ := strings.Cut(rest, "/")
 		d.markChanged(name)
 		var b *netmap.Backend
-		err := json.Unmarshal(value, &b)
+		err := jsonv2.Unmarshal(value, &b) // reads the value once, whereas json.Unmarshal first validates it
 		d.backends[name][task] = b
 		return err
 	}

@@ -23,8 +23,10 @@ type Conditions struct {
 type converter struct {
 	*netmap.Map
 	Conditions
-	clashes  []netip.Prefix
-	services []*netmap.Service // including the jobs, which have no virtual IP
+	site       string // of the local node
+	sharesNode bool   // see netmap.Map.SharedNode
+	clashes    []netip.Prefix
+	services   []*netmap.Service // including the jobs, which have no virtual IP
 
 	confinedIngress []netip.Addr
 	starting        []LocalTask // see startingClients
@@ -37,9 +39,10 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		return cluster.Spec{}
 	}
 	c := converter{
-		Map: m, Conditions: conditions, confinedIngress: confinedIngress(m),
-		clashes:  cluster.OverlappingNetworks(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
-		services: m.Workloads(), starting: startingClients(m, conditions.Tasks),
+		Map: m, Conditions: conditions, site: local.Site, sharesNode: m.SharedNode() != "",
+		confinedIngress: confinedIngress(m),
+		clashes:         cluster.OverlappingNetworks(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
+		services:        m.Workloads(), starting: startingClients(m, conditions.Tasks),
 	}
 	spec := cluster.Spec{
 		Address: local.Address(), Blocks: local.Blocks, Machine: local.Machine,
@@ -115,28 +118,31 @@ const (
 	spare
 )
 
-func (c converter) rank(s *netmap.Service, b netmap.Backend) rank {
+// rank returns the rank of a service's backends on a node, whose entry n may be nil.
+func (c *converter) rank(s *netmap.Service, id netmap.NodeID, n *netmap.Node) rank {
 	switch {
-	case c.SameSite(b.Node), c.SharedNode() != "":
+	case n != nil && n.Site == c.site, c.sharesNode:
 		return sameSite
-	case c.IsSpare(s.Name, b.Node):
+	case c.IsSpare(s.Name, id):
 		return spare
 	}
 	return otherSite
 }
 
-// candidates collects backends by rank.
-type candidates[T any] [spare + 1][]T
+// candidates collects the backends that have the best rank.
+type candidates[T any] struct {
+	best []T
+	rank rank
+}
 
-func (c *candidates[T]) add(backend T, r rank) { c[r] = append(c[r], backend) }
-
-func (c *candidates[T]) best() []T {
-	for _, backends := range c {
-		if len(backends) > 0 {
-			return backends
-		}
+func (c *candidates[T]) add(backend T, r rank) {
+	if len(c.best) == 0 || r < c.rank {
+		c.best = c.best[:0]
+		c.rank = r
 	}
-	return nil
+	if r == c.rank {
+		c.best = append(c.best, backend)
+	}
 }
 
 func (c converter) vip(s *netmap.Service) cluster.VIP {
@@ -145,15 +151,17 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 	var others candidates[netip.Addr]
 	ports := map[cluster.Port]*candidates[netip.AddrPort]{}
 	usable := s.UsableState()
-	for _, b := range s.Backends {
-		reachable, rank := c.reachable(b), c.rank(s, b)
+	for i := range s.Backends {
+		b, remaining := &s.Backends[i], len(s.Backends)-i
+		node := c.Nodes[b.Node]
+		reachable, rank := c.reachable(*b), c.rank(s, b.Node, node)
 		ready := reachable && b.State == usable
 		for _, p := range b.Ports {
-			port := cluster.Port{Protocol: p.Protocol, Number: p.Virtual}
-			target := netip.AddrPortFrom(b.Address, p.Target)
 			if p.Virtual == 0 || p.Target == 0 {
 				continue
 			}
+			port := cluster.Port{Protocol: p.Protocol, Number: p.Virtual}
+			target := netip.AddrPortFrom(b.Address, p.Target)
 			if ports[port] == nil {
 				ports[port], order = &candidates[netip.AddrPort]{}, append(order, port)
 			}
@@ -161,23 +169,24 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 				ports[port].add(target, rank)
 			}
 			if reachable && p.Protocol == "udp" {
-				v.UDPBackends = append(v.UDPBackends, target)
+				v.UDPBackends = append(slices.Grow(v.UDPBackends, remaining), target)
 			}
 		}
 		// Forward undeclared ports only to nodes in the cluster network. Other nodes do not filter connections, so a
 		// client could reach any program on them.
-		if s.ID != "" && reachable && (c.Nodes[b.Node] != nil || c.SharedNode() != "") {
-			v.UDPBackends = append(v.UDPBackends, netip.AddrPortFrom(b.Address, 0))
+		if s.ID != "" && reachable && (node != nil || c.sharesNode) {
+			v.UDPBackends = append(slices.Grow(v.UDPBackends, remaining), netip.AddrPortFrom(b.Address, 0))
 			if ready {
+				others.best = slices.Grow(others.best, remaining)
 				others.add(b.Address, rank)
 			}
 		}
 	}
-	v.OtherPorts = others.best()
+	v.OtherPorts = others.best
 	for _, port := range order {
 		// Skip a port that has no usable backends, so that it is forwarded like an undeclared port. During an update,
 		// only a new instance that is not ready yet may declare a port that the old instances serve too.
-		if backends := ports[port].best(); len(backends) > 0 || len(v.OtherPorts) == 0 {
+		if backends := ports[port].best; len(backends) > 0 || len(v.OtherPorts) == 0 {
 			v.Ports = append(v.Ports, cluster.VIPPort{Port: port, Backends: backends})
 		}
 	}
