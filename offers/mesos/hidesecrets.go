@@ -45,13 +45,19 @@ func (h *HealthCheck) Told() *HealthCheck {
 	if command == h.GetCommand() && len(h.GetFurther()) == 0 && !h.GetLeaveRunning() {
 		return h
 	}
-	h = proto.CloneOf(h)
-	h.Command, h.Further, h.LeaveRunning = command, nil, nil
-	if h.Http != nil {
-		h.Http.SameOrigin = nil
-		h.Http.PublicHost = nil
+	told := &HealthCheck{ // a shallow copy, because each launch needs several
+		DelaySeconds: h.DelaySeconds, IntervalSeconds: h.IntervalSeconds, TimeoutSeconds: h.TimeoutSeconds,
+		ConsecutiveFailures: h.ConsecutiveFailures, GracePeriodSeconds: h.GracePeriodSeconds,
+		StartIntervalSeconds: h.StartIntervalSeconds, Type: h.Type, Command: command, Http: h.Http, Tcp: h.Tcp,
+		unknownFields: h.unknownFields,
 	}
-	return h
+	if c := h.Http; c != nil && (c.SameOrigin != nil || c.PublicHost != nil) {
+		told.Http = &HealthCheck_HTTPCheckInfo{
+			Protocol: c.Protocol, Scheme: c.Scheme, Port: c.Port, Path: c.Path, Statuses: c.Statuses,
+			unknownFields: c.unknownFields,
+		}
+	}
+	return told
 }
 
 // Told returns e without the secret values in its command and container, for use in API responses.

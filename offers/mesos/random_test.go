@@ -196,3 +196,20 @@ func TestEncoderWithSharedListsMatchesMarshalJSON(t *testing.T) {
 		t.Error("AppendJSON of a nil message succeeded, want an error")
 	}
 }
+
+func TestToldHealthCheckLacksOnlyTheExtensions(t *testing.T) {
+	g := generator{rand.New(rand.NewSource(3))}
+	for range 100 {
+		h := &mesos.HealthCheck{}
+		g.fill(h.ProtoReflect(), 2)
+		h.LeaveRunning = new(true)
+		before, want := proto.CloneOf(h), proto.CloneOf(h)
+		want.Command, want.Further, want.LeaveRunning = h.Command.Told(), nil, nil
+		if want.Http != nil {
+			want.Http.SameOrigin, want.Http.PublicHost = nil, nil
+		}
+		if got := h.Told(); !proto.Equal(got, want) || !proto.Equal(h, before) {
+			t.Fatalf("Told() of %v = %v, want %v", before, got, want)
+		}
+	}
+}
