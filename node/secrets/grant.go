@@ -121,7 +121,7 @@ func (s *Store) grantAll(l Launch, role string, references []*mesos.Secret_Refer
 }
 
 func (s *Store) grant(g *secret.Grant, l Launch, role string, r catalog.Reference) error {
-	item, err := s.record(r.Kind, r.Name)
+	item, err := s.cache.record(r.Kind, r.Name, s.entry(recordKey(r.Kind, r.Name)))
 	if err == nil && (!l.BuiltIn || r.Version == 0) {
 		err = item.CheckScope(catalog.Consumer{Group: l.group, Role: role})
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/isolate/secret"
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
 	"muster/node/limits"
@@ -53,6 +54,27 @@ func TestOperationOnOneItemDoesNotReadTheOthers(t *testing.T) {
 		if got > 1.25*few {
 			t.Errorf("the cost grows with %d secrets", stored)
 		}
+	}
+}
+
+func TestRepeatedGrantDecodesAndDecryptsNothing(t *testing.T) {
+	c := newCluster(t, "a")
+	s := c.start("a")
+	c.set(s, "/pw", "1")
+	grant := func() (g secret.Grant) {
+		c.check(s.grant(&g, Launch{Peer: "w"}, "*", catalog.Reference{Kind: catalog.Secret, Name: "/pw"}))
+		return g
+	}
+	first := grant()
+	got := testing.AllocsPerRun(10, func() { grant() })
+	t.Logf("%.0f allocations", got)
+	if got > 20 {
+		t.Errorf("a grant takes %.0f allocations, want at most 20", got)
+	}
+
+	c.set(s, "/pw", "2")
+	if grant().ID == first.ID {
+		t.Error("the previous version was granted after a change")
 	}
 }
 

@@ -78,6 +78,7 @@ type Store struct {
 	opened   atomic.Pointer[openedKeyring]
 	removing atomic.Pointer[string] // the key of a record that Lookup must not return
 
+	cache   launchCache
 	usage   usageIndex
 	sweptIn *feature.Term // the term in which the store is known to have no orphans; guarded by the table's lock
 }
@@ -107,8 +108,12 @@ func (s *Store) entries() (all map[string][]byte) {
 	return all
 }
 
-func (s *Store) record(kind catalog.Kind, name string) (r record, err error) {
-	value := s.entry(recordKey(kind, name))
+func (s *Store) record(kind catalog.Kind, name string) (record, error) {
+	return decodeRecord(kind, name, s.entry(recordKey(kind, name)))
+}
+
+// decodeRecord decodes an entry, which is nil if the item does not exist.
+func decodeRecord(kind catalog.Kind, name string, value []byte) (r record, err error) {
 	if value == nil {
 		return r, fmt.Errorf("%s %s %w", kind, name, ErrUnknown)
 	}
@@ -154,11 +159,7 @@ func (s *Store) versionKey(id string) (key, error) {
 	if err != nil {
 		return key{}, err
 	}
-	raw, err := cluster.decrypt(id, sealed)
-	if err != nil {
-		return key{}, errLostKey
-	}
-	return keyOf(raw)
+	return s.cache.versionKey(cluster, id, sealed)
 }
 
 // content decrypts the version with the given ID.
