@@ -37,12 +37,13 @@ func idOf(framework *mesos.FrameworkID, id interface{ GetValue() string }) workI
 
 // placedTask is a task from its launch until its terminal update is acknowledged.
 type placedTask struct {
+	id           *mesos.TaskID
 	work         Work
 	listed       []byte // the MAC of work in a roster; nil until one needs it
 	container    *mesos.ContainerInfo
 	labels       *mesos.Labels
 	executor     *mesos.ExecutorID
-	agent        string
+	agent        *mesos.AgentID
 	state        mesos.TaskState
 	enforcesKill bool // see enforcesKills
 	killed       bool
@@ -119,7 +120,7 @@ func (b *ledger) placement() Placement {
 	p.Containers, p.Work = slices.Grow(p.Containers, len(b.tasks)), slices.Grow(p.Work, len(b.tasks))
 	busy := map[workID]bool{}
 	for id, t := range b.tasks {
-		if t.state.Terminal() || t.killed || t.omitted || t.agent != b.agent {
+		if t.state.Terminal() || t.killed || t.omitted || t.agent.GetValue() != b.agent {
 			continue
 		}
 		p.Containers, p.Work = append(p.Containers, t.container), append(p.Work, t.work)
@@ -140,9 +141,9 @@ func (b *ledger) placement() Placement {
 func (b *ledger) addTask(t *mesos.Task, f *mesos.FrameworkInfo) {
 	id := idOf(t.GetFrameworkId(), t.GetTaskId())
 	b.tasks[id] = &placedTask{
-		work:      id.task(),
+		id: t.GetTaskId(), work: id.task(),
 		container: t.GetContainer(), labels: t.GetLabels(), executor: t.GetExecutorId(), state: t.GetState(),
-		agent: t.GetAgentId().GetValue(), enforcesKill: enforcesKills(f),
+		agent: t.GetAgentId(), enforcesKill: enforcesKills(f),
 	}
 }
 
@@ -246,7 +247,7 @@ func (b *ledger) admitUpdate(u *protocol.Update) bool {
 	if t == nil {
 		return false
 	}
-	bindStatus(s, s.GetTaskId(), t.executor, t.agent)
+	bindStatus(s, t.id, t.executor, t.agent)
 	if s.GetState().Terminal() {
 		t.terminalUUID = s.GetUuid()
 	}
@@ -260,9 +261,10 @@ func (b *ledger) admitUpdate(u *protocol.Update) bool {
 	return true
 }
 
-// bindStatus overwrites the fields with which a status could speak for another task, agent or the leader.
-func bindStatus(s *mesos.TaskStatus, task *mesos.TaskID, executor *mesos.ExecutorID, agent string) {
-	s.TaskId, s.AgentId, s.State = task, &mesos.AgentID{Value: &agent}, reportableState(s.State)
+// bindStatus overwrites the fields with which a status could speak for another task, agent or the leader. The
+// statuses of a task then share their IDs, which saves memory.
+func bindStatus(s *mesos.TaskStatus, task *mesos.TaskID, executor *mesos.ExecutorID, agent *mesos.AgentID) {
+	s.TaskId, s.AgentId, s.State = task, agent, reportableState(s.State)
 	if executor.GetValue() != "" {
 		s.ExecutorId = executor
 	} else if s.ExecutorId != nil {

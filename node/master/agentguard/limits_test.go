@@ -84,7 +84,7 @@ func TestStatusKeepsItsData(t *testing.T) {
 func TestInvalidTimestampsAreRemoved(t *testing.T) {
 	for at, valid := range map[float64]bool{math.NaN(): false, math.Inf(1): false, -1e15: false, 1.8e9: true} {
 		s := &mesos.TaskStatus{Timestamp: &at}
-		if bindStatus(s, nil, nil, "a"); (s.Timestamp != nil) != valid {
+		if bindStatus(s, nil, nil, nil); (s.Timestamp != nil) != valid {
 			t.Errorf("timestamp %v: got %v", at, s)
 		}
 	}

@@ -154,7 +154,7 @@ func filterHistory(h *protocol.History, v verifier) {
 
 func bindStatuses(t *mesos.Task) {
 	for _, s := range t.GetStatuses() {
-		bindStatus(s, t.GetTaskId(), t.GetExecutorId(), t.GetAgentId().GetValue())
+		bindStatus(s, t.GetTaskId(), t.GetExecutorId(), t.GetAgentId())
 	}
 }
 
