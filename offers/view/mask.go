@@ -43,7 +43,7 @@ func replaceValues[V comparable](t *table[string, V], o *owner, replace func(V) 
 	for i, r := range t.runs {
 		for j, old := range r.values {
 			if next := replace(old); next != old {
-				t.own(o, i).values[j] = next
+				t.ownValues(o, i).values[j] = next
 				changed++
 			}
 		}

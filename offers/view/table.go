@@ -11,7 +11,7 @@ import (
 type owner struct{ _ byte } // nonzero size, so that each owner has a distinct address
 
 // runLength is the maximum number of entries in one chunk (run) of a table. After a clone, the first change to an entry
-// copies its whole chunk.
+// copies its chunk's values, and the first insertion or deletion also copies the keys.
 const runLength = 64
 
 // table is an ordered, copy-on-write map. It is stored as a list of chunks (runs), each of which holds adjacent keys.
@@ -24,9 +24,10 @@ type table[K cmp.Ordered, V any] struct {
 }
 
 type run[K cmp.Ordered, V any] struct {
-	keys   []K
-	values []V
-	owner  *owner
+	keys       []K
+	values     []V
+	owner      *owner
+	sharesKeys bool // keys must be copied before they are modified
 }
 
 func (t *table[K, V]) get(k K) (v V, ok bool) {
@@ -60,17 +61,17 @@ func (t *table[K, V]) set(o *owner, k K, v V) {
 	if i == len(t.runs) {
 		t.insert(o, 0, &run[K, V]{owner: o})
 	}
-	r := t.own(o, i)
 	if ok {
-		r.values[j] = v
+		t.ownValues(o, i).values[j] = v
 		return
 	}
+	r := t.own(o, i)
 	if len(r.keys) == runLength {
 		at := runLength / 2
 		if j == runLength && i == len(t.runs)-1 {
 			at = runLength // when appending, keep the chunk full so that ascending keys pack densely
 		}
-		next := &run[K, V]{slices.Clone(r.keys[at:]), slices.Clone(r.values[at:]), o}
+		next := &run[K, V]{keys: slices.Clone(r.keys[at:]), values: slices.Clone(r.values[at:]), owner: o}
 		r.cut(at, runLength)
 		t.insert(o, i+1, next)
 		if j >= at {
@@ -110,10 +111,25 @@ func (t *table[K, V]) join(o *owner, i int) bool {
 // own returns chunk i so that the caller can modify it in place. If the chunk does not belong to owner o, it is copied
 // first.
 func (t *table[K, V]) own(o *owner, i int) *run[K, V] {
+	r := t.ownValues(o, i)
+	if r.sharesKeys {
+		r.keys = cloneWithRoom(r.keys)
+		r.sharesKeys = false
+	}
+	return r
+}
+
+// cloneWithRoom returns a copy of list that does not have to be copied again for one insertion.
+func cloneWithRoom[T any](list []T) []T {
+	return append(make([]T, 0, min(len(list)+1, runLength)), list...)
+}
+
+// ownValues is like own for a caller that only replaces values.
+func (t *table[K, V]) ownValues(o *owner, i int) *run[K, V] {
 	r := t.runs[i]
 	if r.owner != o {
 		t.ownList(o)
-		r = &run[K, V]{slices.Clone(r.keys), slices.Clone(r.values), o}
+		r = &run[K, V]{keys: r.keys, values: cloneWithRoom(r.values), owner: o, sharesKeys: true}
 		t.runs[i] = r
 	}
 	return r

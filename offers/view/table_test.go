@@ -83,3 +83,17 @@ func TestChangeAfterCloneCopiesOneRun(t *testing.T) {
 		t.Errorf("the clone shares %d of its %d runs with the original, want all but two", shared, n)
 	}
 }
+
+func TestReplacingAValueAfterCloneCopiesNoKeys(t *testing.T) {
+	var tab table[string, int]
+	tab.set(new(owner), "a", 1)
+	clone, o := tab, new(owner)
+	tab.set(o, "a", 2)
+	if &tab.runs[0].keys[0] != &clone.runs[0].keys[0] {
+		t.Error("the keys were copied")
+	}
+	tab.delete(o, "a")
+	if v, _ := clone.get("a"); v != 1 {
+		t.Errorf("the clone has %d, want 1", v)
+	}
+}
