@@ -35,10 +35,12 @@ func (g authorizedPort[In, Out]) Open(peer string, down link.Sender[Out]) (uint6
 }
 
 // handleLinks serves a link protocol to the peers that may use it.
-func handleLinks[In, Out proto.Message](n *Node, name string, port link.Acceptor[In, Out], may func(peer string) error) {
+func handleLinks[In, Out proto.Message](
+	n *Node, name string, port link.Acceptor[In, Out], may func(peer string) error, pacer *link.Pacer,
+) {
 	port = authorizedPort[In, Out]{port, n.master.Leading, may}
 	closed := func(s host.Stream, err error) { n.logStreamClosed(name, s, err) }
-	n.mesh.Handle(name, peers.LimitedLinkHandler(n.peers.IsConfined, port, closed))
+	n.mesh.Handle(name, peers.LimitedLinkHandler(n.peers.IsConfined, port, pacer, closed))
 }
 
 // checkAgent returns why a peer's agent may not register, or nil. A node that has missed a finished upgrade is treated

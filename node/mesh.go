@@ -82,8 +82,8 @@ func (n *Node) registerProtocols() error {
 	}
 	n.labels = r.Labels
 	gateways := n.gatewayGuard()
-	handleLinks(n, agentProtocol, n.heartbeats, n.checkAgent)
-	handleLinks(n, gatewayProtocol, gateways, n.admin.CheckMember)
+	handleLinks(n, agentProtocol, n.heartbeats, n.checkAgent, link.NewAgentPacer())
+	handleLinks(n, gatewayProtocol, gateways, n.admin.CheckMember, nil)
 	n.mesh.Handle(network.Protocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(network.Protocol, s, n.network.ServeMap(ctx, s))
 	}))

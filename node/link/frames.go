@@ -12,10 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
-	"muster/isolate/lib/backoff"
 	"muster/node/lib/elements"
 	"muster/offers/protocol"
 )
@@ -25,6 +23,8 @@ const (
 	// out on a busy leader would make the leader repeat its work.
 	helloTimeout = 30 * time.Second // for dialing and for the handshake
 	writeTimeout = time.Minute      // for writing one chunk
+
+	deadlineRenewal = writeTimeout / 6 // a younger write deadline is kept, because setting one starts a timer
 
 	chunkSize = 16 << 10 // size of a chunk in bytes
 	burstSize = 64 << 10 // frames are batched up to this many bytes
@@ -43,7 +43,8 @@ type frames struct {
 	buf []byte        // body of the most recently read frame
 	out *bytes.Buffer // frames that are batched for the next write; nil if there are none
 
-	deflateFrom int // smaller batches are not compressed
+	deflateFrom int       // smaller batches are not compressed
+	renewed     time.Time // when the write deadline was set; zero if there is none
 
 	limited  bool         // incoming messages must be within elements.Link; set on the leader
 	inflated bytes.Reader // decompressed frames, which are read before the stream
@@ -57,8 +58,11 @@ func newFrames(s Stream) *frames {
 // network a large frame can take longer than writeTimeout.
 func (f *frames) writeChunks(b []byte) error {
 	for chunk := range slices.Chunk(b, chunkSize) {
-		if err := f.s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-			return err
+		if now := time.Now(); now.Sub(f.renewed) > deadlineRenewal {
+			if err := f.s.SetWriteDeadline(now.Add(writeTimeout)); err != nil {
+				return err
+			}
+			f.renewed = now
 		}
 		if _, err := f.s.Write(chunk); err != nil {
 			return err
@@ -132,29 +136,42 @@ func (f *frames) body(from source) error {
 // idleBatches holds *bytes.Buffer values. A link has one only while it writes, because a leader has many links.
 var idleBatches = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
+// appendFrame appends m to b, with its length prefix.
+func appendFrame(b []byte, m proto.Message) ([]byte, error) {
+	size := proto.Size(m)
+	b = binary.AppendUvarint(slices.Grow(b, binary.MaxVarintLen32+size), uint64(size))
+	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, m)
+}
+
 // write appends m to the current batch, and writes the batch if flush is set or it has reached burstSize.
 func (f *frames) write(m proto.Message, flush bool) error {
-	if f.out == nil {
-		f.out = idleBatches.Get().(*bytes.Buffer)
-	}
-	size := proto.Size(m)
-	f.out.Grow(binary.MaxVarintLen32 + size)
-	frame := binary.AppendUvarint(f.out.AvailableBuffer(), uint64(size))
-	frame, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(frame, m)
+	frame, err := appendFrame(f.batch().AvailableBuffer(), m)
 	if err != nil {
 		return err
 	}
-	f.out.Write(frame)
+	return f.writeFrame(frame, compressible(m), flush)
+}
+
+// writeFrame is like write for a result of appendFrame.
+func (f *frames) writeFrame(frame []byte, compress, flush bool) error {
+	f.batch().Write(frame)
 	if !flush && f.out.Len() < burstSize {
 		return nil
 	}
 
 	defer f.releaseBatch()
 	batch := f.out.Bytes()
-	if compressible(m) && len(batch) >= f.deflateFrom {
+	if compress && len(batch) >= f.deflateFrom {
 		batch = deflate(batch)
 	}
 	return f.writeChunks(batch)
+}
+
+func (f *frames) batch() *bytes.Buffer {
+	if f.out == nil {
+		f.out = idleBatches.Get().(*bytes.Buffer)
+	}
+	return f.out
 }
 
 func (f *frames) releaseBatch() {
@@ -190,12 +207,12 @@ func (f *frames) handshake(exchange func() error) error {
 	if err := exchange(); err != nil {
 		return err
 	}
+	f.renewed = time.Time{}
 	return f.s.SetDeadline(time.Time{})
 }
 
-// pump writes the messages from q to the stream until q is closed and empty. If pace is not nil, it limits the rate of
-// writes, and further messages join the next write.
-func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], filter func(M) M, pace *rate.Limiter) error {
+// pump passes the items of q to write until q is closed and empty. It sets flush if no further item is queued.
+func pump[T any](ctx context.Context, q *queue[T], write func(item T, flush bool) error) error {
 	for {
 		m, ok, more, err := q.tryPop()
 		if err != nil {
@@ -207,12 +224,9 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], filter f
 				return context.Cause(ctx)
 			case <-q.wake:
 			}
-			if pace != nil {
-				backoff.Sleep(ctx, pace.Reserve().Delay())
-			}
 			continue
 		}
-		if err := f.write(filter(m), !more); err != nil {
+		if err := write(m, !more); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
 	}
@@ -243,7 +257,7 @@ func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Ou
 	pumped := make(chan struct{})
 	go func() {
 		defer close(pumped)
-		out.abort(pump(ctx, f, out.q, func(m Out) Out { return m }, nil))
+		out.abort(pump(ctx, out.q, func(m Out, flush bool) error { return f.write(m, flush) }))
 	}()
 	out.abort(drain(f, fresh[In](), receive))
 	<-pumped

@@ -63,6 +63,13 @@ func (s sender[M]) Close(error) { s.q.close() }
 
 // Serve runs the leader's side of a link over s until the link is closed.
 func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, port Acceptor[In, Out]) error {
+	return ServePaced(ctx, s, peer, port, nil)
+}
+
+// ServePaced is like Serve for one of the links that share a Pacer, which may be nil.
+func ServePaced[In, Out proto.Message](
+	ctx context.Context, s Stream, peer string, port Acceptor[In, Out], pacer *Pacer,
+) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -71,6 +78,11 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	f := newFrames(s)
 	f.limited = true
 	down := sender[Out]{q: newQueue[Out](queueSize), abort: abort}
+	if pacer != nil {
+		pacer.links.Add(1)
+		defer pacer.links.Add(-1)
+		down.q.setPacer(pacer)
+	}
 	var up Receiver[In]
 	err := f.handshake(func() (err error) {
 		var term uint64

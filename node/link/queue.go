@@ -31,9 +31,10 @@ type queue[T any] struct {
 
 	mu    sync.Mutex
 	items []T
-	head  int   // index of the next item to consume
-	bytes int   // size of the queued framework and executor messages
-	ended error // why the queue was closed; nil while it is open
+	head  int    // index of the next item to consume
+	bytes int    // size of the queued framework and executor messages
+	pacer *Pacer // delays the consumer's wake-ups; may be nil
+	ended error  // why the queue was closed; nil while it is open
 }
 
 func newQueue[T any](bound int) *queue[T] {
@@ -58,8 +59,20 @@ func (q *queue[T]) push(v T) error {
 		q.bytes += n
 	}
 	q.items = append(q.items, v)
-	q.signal()
+	switch {
+	case q.pacer == nil:
+		q.signal()
+	case len(q.items)-q.head == 1: // otherwise the consumer is running, or its wake-up is scheduled
+		q.pacer.wake(q.wake)
+	}
 	return nil
+}
+
+// setPacer makes p schedule the wake-ups of a consumer that always empties the queue. p may be nil.
+func (q *queue[T]) setPacer(p *Pacer) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pacer = p
 }
 
 // messageSize returns the payload size of v if it is a message between a framework and an executor, and 0 otherwise.

@@ -49,21 +49,28 @@ func NewReplica() *Replica {
 type Watch struct {
 	Snapshot *view.View // a complete view; must not be modified
 	position uint64     // number of published events that Snapshot reflects
-	q        *queue[*protocol.ViewEvent]
+	q        *queue[change]
 	r        *Replica
+}
+
+// change is an event in a watcher's queue.
+type change struct {
+	event   *protocol.ViewEvent
+	compact *sharedFrame // the result of view.Compact; nil if the replica had no follower
 }
 
 // Next returns the next event. No more events follow ErrWatchEnded or ErrSlowPeer.
 func (w *Watch) Next(ctx context.Context) (*protocol.ViewEvent, error) {
-	return w.q.pop(ctx)
+	c, err := w.q.pop(ctx)
+	return c.event, err
 }
 
 // NextOr is like Next, but returns nil if the channel beat fires before an event arrives.
 func (w *Watch) NextOr(ctx context.Context, beat <-chan time.Time) (*protocol.ViewEvent, error) {
 	for {
-		e, ok, _, err := w.q.tryPop()
+		c, ok, _, err := w.q.tryPop()
 		if ok || err != nil {
-			return e, err
+			return c.event, err
 		}
 		select {
 		case <-w.q.wake:
@@ -84,14 +91,14 @@ func (w *Watch) Drain() (events []*protocol.ViewEvent, _ error) {
 	w.r.mu.Lock()
 	defer w.r.mu.Unlock()
 	for {
-		e, ok, _, err := w.q.tryPop()
+		c, ok, _, err := w.q.tryPop()
 		if err != nil {
 			return nil, err
 		}
 		if !ok {
 			return events, nil
 		}
-		events = append(events, e)
+		events = append(events, c.event)
 	}
 }
 
@@ -120,12 +127,23 @@ func (r *Replica) Apply(events ...*protocol.ViewEvent) {
 	}
 }
 
+// expand calls view.Expand. The caller must be the replica's only writer.
+func (r *Replica) expand(e *protocol.ViewEvent) (*protocol.ViewEvent, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.v.Expand(e)
+}
+
 func (r *Replica) wake() {
 	close(r.reached)
 	r.reached = nil
 }
 
 func (r *Replica) apply(e *protocol.ViewEvent) {
+	c := change{event: e}
+	if r.log.links > 0 {
+		c.compact = &sharedFrame{event: r.v.Compact(e)}
+	}
 	r.v.Apply(e)
 	r.position++
 	switch e := e.GetEvent().(type) {
@@ -145,7 +163,7 @@ func (r *Replica) apply(e *protocol.ViewEvent) {
 		}
 	}
 	for w := range r.watchers {
-		if w.q.push(e) != nil {
+		if w.q.push(c) != nil {
 			delete(r.watchers, w)
 		}
 	}
@@ -213,7 +231,7 @@ func (r *Replica) Watch(ctx context.Context) (*Watch, error) {
 
 // addWatch starts a watch at the current position. The caller must hold the lock.
 func (r *Replica) addWatch(snapshot *view.View) *Watch {
-	w := &Watch{Snapshot: snapshot, position: r.position, q: newQueue[*protocol.ViewEvent](watchSize), r: r}
+	w := &Watch{Snapshot: snapshot, position: r.position, q: newQueue[change](watchSize), r: r}
 	r.watchers[w] = struct{}{}
 	return w
 }

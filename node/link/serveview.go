@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"muster/offers/protocol"
 )
 
@@ -18,13 +16,6 @@ const ViewProtocol = "view/1"
 // maxTransferTurn is the longest time that a snapshot transfer can make the next transfer wait. It keeps one slow
 // follower from blocking the others.
 const maxTransferTurn = 2 * time.Second
-
-// During a sustained series of events, a follower gets one write per viewWriteInterval. Each event would otherwise cost
-// the leader a system call per follower. The burst covers the events of an ordinary request.
-const (
-	viewWriteInterval = 20 * time.Millisecond
-	viewWriteBurst    = 200
-)
 
 // ServeView streams the leader's view to s: first a snapshot or the events that the follower has missed, then each
 // change.
@@ -75,6 +66,8 @@ func ServeFilteredView(ctx context.Context, s Stream, leading LeaderReplicaFunc,
 func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hello, filter ViewFilter) error {
 	defer r.countLink()()
 	events, w := r.resume(hello)
+	// A resumed view may have been filtered by an earlier link.
+	out := viewWriter{frames: f, filter: filter, compact: hello.GetExpandsEvents() && w == nil}
 	endTurn := func() {}
 	if w == nil {
 		var err error
@@ -92,8 +85,9 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 		w.Snapshot = nil
 	}
 	defer w.Close()
+	w.q.setPacer(newViewPacer())
 	for _, e := range events {
-		if err := f.write(filter(e), false); err != nil {
+		if err := out.write(change{event: e}, false); err != nil {
 			return err
 		}
 	}
@@ -105,7 +99,42 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 
 	// Compressing costs the leader more than sending does, so from now on only a backlog is compressed.
 	f.deflateFrom = burstSize
-	return pump(ctx, f, w.q, filter, rate.NewLimiter(rate.Every(viewWriteInterval), viewWriteBurst))
+	return pump(ctx, w.q, out.write)
+}
+
+// viewWriter writes events to one follower.
+type viewWriter struct {
+	frames  *frames
+	filter  ViewFilter
+	compact bool // the follower accepts compact events, and its view equals the leader's
+}
+
+func (w *viewWriter) write(c change, flush bool) error {
+	filtered := w.filter(c.event)
+	if filtered != c.event {
+		w.compact = false
+	}
+	if !w.compact || c.compact == nil {
+		return w.frames.write(filtered, flush)
+	}
+	frame, err := c.compact.encode()
+	if err != nil {
+		return err
+	}
+	return w.frames.writeFrame(frame, true, flush)
+}
+
+// sharedFrame is an event that is encoded once for all followers.
+type sharedFrame struct {
+	event *protocol.ViewEvent
+	once  sync.Once
+	frame []byte
+	err   error
+}
+
+func (s *sharedFrame) encode() ([]byte, error) {
+	s.once.Do(func() { s.frame, s.err = appendFrame(nil, s.event) })
+	return s.frame, s.err
 }
 
 // awaitTransferTurn waits until no other snapshot is being sent. Sending snapshots to many nodes concurrently would use

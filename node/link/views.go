@@ -271,7 +271,10 @@ func (v *Views) idleSince(t time.Time) bool {
 // remoteUser receives view events from the leader and applies them to the local replica.
 type remoteUser Views
 
-func (u *remoteUser) extendHello(h *protocol.Hello) { u.suspended.restore(u.remote, h) }
+func (u *remoteUser) extendHello(h *protocol.Hello) {
+	h.ExpandsEvents = new(true)
+	u.suspended.restore(u.remote, h)
+}
 
 func (u *remoteUser) Connected(term uint64) {
 	u.mu.Lock()
@@ -284,6 +287,10 @@ func (u *remoteUser) Connected(term uint64) {
 }
 
 func (u *remoteUser) Receive(e *protocol.ViewEvent) error {
+	e, err := u.remote.expand(e)
+	if err != nil {
+		return err
+	}
 	if !u.remote.complete() {
 		u.received.Add(1)
 	}

@@ -129,7 +129,7 @@ func TestMessagesOfAConfinedMemberAreDelayed_Long(t *testing.T) {
 	for name, want := range map[string]time.Duration{"shop": 2 * time.Second, "voter": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			events := make(linkEvents)
-			serve := LimitedLinkHandler(isShop, events, func(host.Stream, error) {})
+			serve := LimitedLinkHandler(isShop, events, nil, func(host.Stream, error) {})
 			dial := func(context.Context, string, string) (link.Stream, error) {
 				here, there := net.Pipe()
 				go serve(t.Context(), peerStream{there, name})

@@ -45,9 +45,9 @@ func LimitLinks(isConfined func(peer string) bool, next StreamHandler) StreamHan
 }
 
 // LimitedLinkHandler returns a handler that serves links to port. It applies LimitLinks, and delays the messages of a
-// confined member that sends too many. It calls closed when a link ends.
+// confined member that sends too many. It calls closed when a link ends. The links share pacer, which may be nil.
 func LimitedLinkHandler[In, Out proto.Message](
-	isConfined func(peer string) bool, port link.Acceptor[In, Out], closed func(host.Stream, error),
+	isConfined func(peer string) bool, port link.Acceptor[In, Out], pacer *link.Pacer, closed func(host.Stream, error),
 ) StreamHandler {
 	messages := &feature.MemberLimit{Interval: time.Second / messagesPerSecond, Burst: messageBurst}
 	return LimitLinks(isConfined, func(ctx context.Context, s host.Stream) {
@@ -57,7 +57,7 @@ func LimitedLinkHandler[In, Out proto.Message](
 				return messages.Wait(ctx, peer, 1+proto.Size(m)/bytesPerMessage)
 			}}
 		}
-		closed(s, link.Serve(ctx, s, peer, port))
+		closed(s, link.ServePaced(ctx, s, peer, port, pacer))
 	})
 }
 

@@ -3408,6 +3408,9 @@ type ViewEvent struct {
 	//	*ViewEvent_Maintenance_
 	//	*ViewEvent_Quota
 	//	*ViewEvent_History
+	//	*ViewEvent_TaskProgress_
+	//	*ViewEvent_AgentUsage
+	//	*ViewEvent_FrameworkUsage
 	Event         isViewEvent_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3648,6 +3651,33 @@ func (x *ViewEvent) GetHistory() *History {
 	return nil
 }
 
+func (x *ViewEvent) GetTaskProgress() *ViewEvent_TaskProgress {
+	if x != nil {
+		if x, ok := x.Event.(*ViewEvent_TaskProgress_); ok {
+			return x.TaskProgress
+		}
+	}
+	return nil
+}
+
+func (x *ViewEvent) GetAgentUsage() *ViewEvent_Usage {
+	if x != nil {
+		if x, ok := x.Event.(*ViewEvent_AgentUsage); ok {
+			return x.AgentUsage
+		}
+	}
+	return nil
+}
+
+func (x *ViewEvent) GetFrameworkUsage() *ViewEvent_Usage {
+	if x != nil {
+		if x, ok := x.Event.(*ViewEvent_FrameworkUsage); ok {
+			return x.FrameworkUsage
+		}
+	}
+	return nil
+}
+
 type isViewEvent_Event interface {
 	isViewEvent_Event()
 }
@@ -3749,6 +3779,19 @@ type ViewEvent_History struct {
 	History *History `protobuf:"bytes,22,opt,name=history,oneof"`
 }
 
+type ViewEvent_TaskProgress_ struct {
+	// The compact forms occur only on a link whose follower has set Hello.expands_events.
+	TaskProgress *ViewEvent_TaskProgress `protobuf:"bytes,23,opt,name=task_progress,json=taskProgress,oneof"`
+}
+
+type ViewEvent_AgentUsage struct {
+	AgentUsage *ViewEvent_Usage `protobuf:"bytes,24,opt,name=agent_usage,json=agentUsage,oneof"`
+}
+
+type ViewEvent_FrameworkUsage struct {
+	FrameworkUsage *ViewEvent_Usage `protobuf:"bytes,25,opt,name=framework_usage,json=frameworkUsage,oneof"`
+}
+
 func (*ViewEvent_Reset_) isViewEvent_Event() {}
 
 func (*ViewEvent_Synced) isViewEvent_Event() {}
@@ -3792,6 +3835,12 @@ func (*ViewEvent_Maintenance_) isViewEvent_Event() {}
 func (*ViewEvent_Quota) isViewEvent_Event() {}
 
 func (*ViewEvent_History) isViewEvent_Event() {}
+
+func (*ViewEvent_TaskProgress_) isViewEvent_Event() {}
+
+func (*ViewEvent_AgentUsage) isViewEvent_Event() {}
+
+func (*ViewEvent_FrameworkUsage) isViewEvent_Event() {}
 
 type Reset struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3889,8 +3938,10 @@ type Hello struct {
 	// may then send only the later events and Synced, instead of a snapshot.
 	ResumeMasterId  *string `protobuf:"bytes,20,opt,name=resume_master_id,json=resumeMasterId" json:"resume_master_id,omitempty"`
 	ResumePublished *uint64 `protobuf:"varint,21,opt,name=resume_published,json=resumePublished" json:"resume_published,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// On a view link: the caller accepts the compact forms of events.
+	ExpandsEvents *bool `protobuf:"varint,22,opt,name=expands_events,json=expandsEvents" json:"expands_events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -3963,6 +4014,13 @@ func (x *Hello) GetResumePublished() uint64 {
 		return *x.ResumePublished
 	}
 	return 0
+}
+
+func (x *Hello) GetExpandsEvents() bool {
+	if x != nil && x.ExpandsEvents != nil {
+		return *x.ExpandsEvents
+	}
+	return false
 }
 
 // Seek is the client's message type on a view link. It is empty because opening the link is itself the request.
@@ -4779,6 +4837,153 @@ func (x *ViewEvent_TaskUpdated) GetUnreachable() bool {
 	return false
 }
 
+// TaskProgress is the compact form of a TaskUpdated that adds a status to an active task.
+type ViewEvent_TaskProgress struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId *string                `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	// Names the task, and follows the first kept_statuses of its earlier statuses.
+	Status            *mesos.TaskStatus `protobuf:"bytes,2,opt,name=status" json:"status,omitempty"`
+	KeptStatuses      *uint32           `protobuf:"varint,3,opt,name=kept_statuses,json=keptStatuses" json:"kept_statuses,omitempty"`
+	State             *mesos.TaskState  `protobuf:"varint,4,opt,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
+	StatusUpdateState *mesos.TaskState  `protobuf:"varint,5,opt,name=status_update_state,json=statusUpdateState,enum=mesos.v1.TaskState" json:"status_update_state,omitempty"`
+	StatusUpdateUuid  []byte            `protobuf:"bytes,6,opt,name=status_update_uuid,json=statusUpdateUuid" json:"status_update_uuid,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ViewEvent_TaskProgress) Reset() {
+	*x = ViewEvent_TaskProgress{}
+	mi := &file_protocol_protocol_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ViewEvent_TaskProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ViewEvent_TaskProgress) ProtoMessage() {}
+
+func (x *ViewEvent_TaskProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_protocol_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ViewEvent_TaskProgress.ProtoReflect.Descriptor instead.
+func (*ViewEvent_TaskProgress) Descriptor() ([]byte, []int) {
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 3}
+}
+
+func (x *ViewEvent_TaskProgress) GetFrameworkId() string {
+	if x != nil && x.FrameworkId != nil {
+		return *x.FrameworkId
+	}
+	return ""
+}
+
+func (x *ViewEvent_TaskProgress) GetStatus() *mesos.TaskStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *ViewEvent_TaskProgress) GetKeptStatuses() uint32 {
+	if x != nil && x.KeptStatuses != nil {
+		return *x.KeptStatuses
+	}
+	return 0
+}
+
+func (x *ViewEvent_TaskProgress) GetState() mesos.TaskState {
+	if x != nil && x.State != nil {
+		return *x.State
+	}
+	return mesos.TaskState(6)
+}
+
+func (x *ViewEvent_TaskProgress) GetStatusUpdateState() mesos.TaskState {
+	if x != nil && x.StatusUpdateState != nil {
+		return *x.StatusUpdateState
+	}
+	return mesos.TaskState(6)
+}
+
+func (x *ViewEvent_TaskProgress) GetStatusUpdateUuid() []byte {
+	if x != nil {
+		return x.StatusUpdateUuid
+	}
+	return nil
+}
+
+// Usage is the compact form of an event that changes only the resources of an agent or a framework.
+type ViewEvent_Usage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            *string                `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Allocated     []*mesos.Resource      `protobuf:"bytes,2,rep,name=allocated" json:"allocated,omitempty"`
+	Offered       []*mesos.Resource      `protobuf:"bytes,3,rep,name=offered" json:"offered,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ViewEvent_Usage) Reset() {
+	*x = ViewEvent_Usage{}
+	mi := &file_protocol_protocol_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ViewEvent_Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ViewEvent_Usage) ProtoMessage() {}
+
+func (x *ViewEvent_Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_protocol_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ViewEvent_Usage.ProtoReflect.Descriptor instead.
+func (*ViewEvent_Usage) Descriptor() ([]byte, []int) {
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 4}
+}
+
+func (x *ViewEvent_Usage) GetId() string {
+	if x != nil && x.Id != nil {
+		return *x.Id
+	}
+	return ""
+}
+
+func (x *ViewEvent_Usage) GetAllocated() []*mesos.Resource {
+	if x != nil {
+		return x.Allocated
+	}
+	return nil
+}
+
+func (x *ViewEvent_Usage) GetOffered() []*mesos.Resource {
+	if x != nil {
+		return x.Offered
+	}
+	return nil
+}
+
 type ViewEvent_FrameworkRemoved struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId   *mesos.FrameworkID     `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
@@ -4788,7 +4993,7 @@ type ViewEvent_FrameworkRemoved struct {
 
 func (x *ViewEvent_FrameworkRemoved) Reset() {
 	*x = ViewEvent_FrameworkRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +5005,7 @@ func (x *ViewEvent_FrameworkRemoved) String() string {
 func (*ViewEvent_FrameworkRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +5018,7 @@ func (x *ViewEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_FrameworkRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_FrameworkRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 3}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 5}
 }
 
 func (x *ViewEvent_FrameworkRemoved) GetFrameworkId() *mesos.FrameworkID {
@@ -4835,7 +5040,7 @@ type ViewEvent_AgentRemoved struct {
 
 func (x *ViewEvent_AgentRemoved) Reset() {
 	*x = ViewEvent_AgentRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4847,7 +5052,7 @@ func (x *ViewEvent_AgentRemoved) String() string {
 func (*ViewEvent_AgentRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4860,7 +5065,7 @@ func (x *ViewEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_AgentRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_AgentRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 4}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 6}
 }
 
 func (x *ViewEvent_AgentRemoved) GetAgentId() *mesos.AgentID {
@@ -4900,7 +5105,7 @@ type ViewEvent_OfferRemoved struct {
 
 func (x *ViewEvent_OfferRemoved) Reset() {
 	*x = ViewEvent_OfferRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +5117,7 @@ func (x *ViewEvent_OfferRemoved) String() string {
 func (*ViewEvent_OfferRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OfferRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +5130,7 @@ func (x *ViewEvent_OfferRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_OfferRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_OfferRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 5}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 7}
 }
 
 func (x *ViewEvent_OfferRemoved) GetOfferId() *mesos.OfferID {
@@ -4946,7 +5151,7 @@ type ViewEvent_ExecutorRemoved struct {
 
 func (x *ViewEvent_ExecutorRemoved) Reset() {
 	*x = ViewEvent_ExecutorRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[62]
+	mi := &file_protocol_protocol_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4958,7 +5163,7 @@ func (x *ViewEvent_ExecutorRemoved) String() string {
 func (*ViewEvent_ExecutorRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_ExecutorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[62]
+	mi := &file_protocol_protocol_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4971,7 +5176,7 @@ func (x *ViewEvent_ExecutorRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_ExecutorRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_ExecutorRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 6}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 8}
 }
 
 func (x *ViewEvent_ExecutorRemoved) GetFrameworkId() *mesos.FrameworkID {
@@ -5005,7 +5210,7 @@ type ViewEvent_OperationRemoved struct {
 
 func (x *ViewEvent_OperationRemoved) Reset() {
 	*x = ViewEvent_OperationRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[63]
+	mi := &file_protocol_protocol_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5222,7 @@ func (x *ViewEvent_OperationRemoved) String() string {
 func (*ViewEvent_OperationRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OperationRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[63]
+	mi := &file_protocol_protocol_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5235,7 @@ func (x *ViewEvent_OperationRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_OperationRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_OperationRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 7}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 9}
 }
 
 func (x *ViewEvent_OperationRemoved) GetAgentId() *mesos.AgentID {
@@ -5057,7 +5262,7 @@ type ViewEvent_Maintenance struct {
 
 func (x *ViewEvent_Maintenance) Reset() {
 	*x = ViewEvent_Maintenance{}
-	mi := &file_protocol_protocol_proto_msgTypes[64]
+	mi := &file_protocol_protocol_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5069,7 +5274,7 @@ func (x *ViewEvent_Maintenance) String() string {
 func (*ViewEvent_Maintenance) ProtoMessage() {}
 
 func (x *ViewEvent_Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[64]
+	mi := &file_protocol_protocol_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5082,7 +5287,7 @@ func (x *ViewEvent_Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_Maintenance.ProtoReflect.Descriptor instead.
 func (*ViewEvent_Maintenance) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 8}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 10}
 }
 
 func (x *ViewEvent_Maintenance) GetSchedule() *maintenance.Schedule {
@@ -5407,7 +5612,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x06Closed\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\tR\tsessionId\x12\x17\n" +
-	"\acut_off\x18\x02 \x01(\bR\x06cutOff\"\x81\x17\n" +
+	"\acut_off\x18\x02 \x01(\bR\x06cutOff\"\x8a\x1c\n" +
 	"\tViewEvent\x121\n" +
 	"\x05reset\x18\x01 \x01(\v2\x19.muster.protocol.v1.ResetH\x00R\x05reset\x124\n" +
 	"\x06synced\x18\x02 \x01(\v2\x1a.muster.protocol.v1.SyncedH\x00R\x06synced\x12>\n" +
@@ -5431,7 +5636,11 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x15inverse_offer_removed\x18\x13 \x01(\v2*.muster.protocol.v1.ViewEvent.OfferRemovedH\x00R\x13inverseOfferRemoved\x12M\n" +
 	"\vmaintenance\x18\x14 \x01(\v2).muster.protocol.v1.ViewEvent.MaintenanceH\x00R\vmaintenance\x123\n" +
 	"\x05quota\x18\x15 \x01(\v2\x1b.mesos.v1.quota.QuotaConfigH\x00R\x05quota\x127\n" +
-	"\ahistory\x18\x16 \x01(\v2\x1b.muster.protocol.v1.HistoryH\x00R\ahistory\x1a\xe5\x02\n" +
+	"\ahistory\x18\x16 \x01(\v2\x1b.muster.protocol.v1.HistoryH\x00R\ahistory\x12Q\n" +
+	"\rtask_progress\x18\x17 \x01(\v2*.muster.protocol.v1.ViewEvent.TaskProgressH\x00R\ftaskProgress\x12F\n" +
+	"\vagent_usage\x18\x18 \x01(\v2#.muster.protocol.v1.ViewEvent.UsageH\x00R\n" +
+	"agentUsage\x12N\n" +
+	"\x0fframework_usage\x18\x19 \x01(\v2#.muster.protocol.v1.ViewEvent.UsageH\x00R\x0eframeworkUsage\x1a\xe5\x02\n" +
 	"\x06Master\x12(\n" +
 	"\x04info\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x04info\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12!\n" +
@@ -5447,7 +5656,18 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\vTaskUpdated\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.mesos.v1.TaskR\x04task\x12,\n" +
 	"\x06status\x18\x02 \x01(\v2\x14.mesos.v1.TaskStatusR\x06status\x12 \n" +
-	"\vunreachable\x18\x03 \x01(\bR\vunreachable\x1aL\n" +
+	"\vunreachable\x18\x03 \x01(\bR\vunreachable\x1a\xa2\x02\n" +
+	"\fTaskProgress\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12,\n" +
+	"\x06status\x18\x02 \x01(\v2\x14.mesos.v1.TaskStatusR\x06status\x12#\n" +
+	"\rkept_statuses\x18\x03 \x01(\rR\fkeptStatuses\x12)\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x13.mesos.v1.TaskStateR\x05state\x12C\n" +
+	"\x13status_update_state\x18\x05 \x01(\x0e2\x13.mesos.v1.TaskStateR\x11statusUpdateState\x12,\n" +
+	"\x12status_update_uuid\x18\x06 \x01(\fR\x10statusUpdateUuid\x1aw\n" +
+	"\x05Usage\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
+	"\tallocated\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\tallocated\x12,\n" +
+	"\aoffered\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\aoffered\x1aL\n" +
 	"\x10FrameworkRemoved\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x1a\xb9\x01\n" +
 	"\fAgentRemoved\x12,\n" +
@@ -5471,14 +5691,15 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x05event\"\a\n" +
 	"\x05Reset\"&\n" +
 	"\x06Synced\x12\x1c\n" +
-	"\tpublished\x18\x01 \x01(\x04R\tpublished\"\xc4\x01\n" +
+	"\tpublished\x18\x01 \x01(\x04R\tpublished\"\xeb\x01\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\arefused\x18\x02 \x01(\tR\arefused\x12\x1a\n" +
 	"\binflates\x18\x03 \x01(\bR\binflates\x12\x1c\n" +
 	"\tmonitored\x18\x04 \x01(\bR\tmonitored\x12(\n" +
 	"\x10resume_master_id\x18\x14 \x01(\tR\x0eresumeMasterId\x12)\n" +
-	"\x10resume_published\x18\x15 \x01(\x04R\x0fresumePublished\"\x06\n" +
+	"\x10resume_published\x18\x15 \x01(\x04R\x0fresumePublished\x12%\n" +
+	"\x0eexpands_events\x18\x16 \x01(\bR\rexpandsEvents\"\x06\n" +
 	"\x04SeekB\x18Z\x16muster/offers/protocol"
 
 var (
@@ -5494,7 +5715,7 @@ func file_protocol_protocol_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_protocol_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_protocol_protocol_proto_goTypes = []any{
 	(Oversubscribed_Mode)(0),                        // 0: muster.protocol.v1.Oversubscribed.Mode
 	(*AgentToMaster)(nil),                           // 1: muster.protocol.v1.AgentToMaster
@@ -5556,48 +5777,50 @@ var file_protocol_protocol_proto_goTypes = []any{
 	(*ViewEvent_Master)(nil),                        // 57: muster.protocol.v1.ViewEvent.Master
 	(*ViewEvent_TaskRemoved)(nil),                   // 58: muster.protocol.v1.ViewEvent.TaskRemoved
 	(*ViewEvent_TaskUpdated)(nil),                   // 59: muster.protocol.v1.ViewEvent.TaskUpdated
-	(*ViewEvent_FrameworkRemoved)(nil),              // 60: muster.protocol.v1.ViewEvent.FrameworkRemoved
-	(*ViewEvent_AgentRemoved)(nil),                  // 61: muster.protocol.v1.ViewEvent.AgentRemoved
-	(*ViewEvent_OfferRemoved)(nil),                  // 62: muster.protocol.v1.ViewEvent.OfferRemoved
-	(*ViewEvent_ExecutorRemoved)(nil),               // 63: muster.protocol.v1.ViewEvent.ExecutorRemoved
-	(*ViewEvent_OperationRemoved)(nil),              // 64: muster.protocol.v1.ViewEvent.OperationRemoved
-	(*ViewEvent_Maintenance)(nil),                   // 65: muster.protocol.v1.ViewEvent.Maintenance
-	(*mesos.AgentInfo)(nil),                         // 66: mesos.v1.AgentInfo
-	(*mesos.AgentInfo_Capability)(nil),              // 67: mesos.v1.AgentInfo.Capability
-	(*mesos.Task)(nil),                              // 68: mesos.v1.Task
-	(*mesos.FrameworkInfo)(nil),                     // 69: mesos.v1.FrameworkInfo
-	(*mesos.ExecutorInfo)(nil),                      // 70: mesos.v1.ExecutorInfo
-	(*mesos.Operation)(nil),                         // 71: mesos.v1.Operation
-	(*mesos.Resource)(nil),                          // 72: mesos.v1.Resource
-	(*mesos.AgentID)(nil),                           // 73: mesos.v1.AgentID
-	(*mesos.TaskInfo)(nil),                          // 74: mesos.v1.TaskInfo
-	(*mesos.FrameworkID)(nil),                       // 75: mesos.v1.FrameworkID
-	(*mesos.TaskID)(nil),                            // 76: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                        // 77: mesos.v1.KillPolicy
-	(*mesos.TaskStatus)(nil),                        // 78: mesos.v1.TaskStatus
-	(mesos.TaskState)(0),                            // 79: mesos.v1.TaskState
-	(*mesos.Offer_Operation)(nil),                   // 80: mesos.v1.Offer.Operation
-	(*mesos.OperationStatus)(nil),                   // 81: mesos.v1.OperationStatus
-	(*mesos.DrainConfig)(nil),                       // 82: mesos.v1.DrainConfig
-	(*mesos.ExecutorID)(nil),                        // 83: mesos.v1.ExecutorID
-	(*scheduler.Call)(nil),                          // 84: mesos.v1.scheduler.Call
-	(*mesos.Request)(nil),                           // 85: mesos.v1.Request
-	(*master.Call)(nil),                             // 86: mesos.v1.master.Call
-	(*scheduler.Event)(nil),                         // 87: mesos.v1.scheduler.Event
-	(*master.Response)(nil),                         // 88: mesos.v1.master.Response
-	(*scheduler.Response)(nil),                      // 89: mesos.v1.scheduler.Response
-	(*master.Response_GetAgents_Agent)(nil),         // 90: mesos.v1.master.Response.GetAgents.Agent
-	(*master.Response_GetFrameworks_Framework)(nil), // 91: mesos.v1.master.Response.GetFrameworks.Framework
-	(*mesos.Offer)(nil),                             // 92: mesos.v1.Offer
-	(*mesos.Role)(nil),                              // 93: mesos.v1.Role
-	(*master.Response_GetExecutors_Executor)(nil),   // 94: mesos.v1.master.Response.GetExecutors.Executor
-	(*mesos.InverseOffer)(nil),                      // 95: mesos.v1.InverseOffer
-	(*quota.QuotaConfig)(nil),                       // 96: mesos.v1.quota.QuotaConfig
-	(*mesos.MasterInfo)(nil),                        // 97: mesos.v1.MasterInfo
-	(*mesos.TimeInfo)(nil),                          // 98: mesos.v1.TimeInfo
-	(*mesos.OfferID)(nil),                           // 99: mesos.v1.OfferID
-	(*maintenance.Schedule)(nil),                    // 100: mesos.v1.maintenance.Schedule
-	(*maintenance.ClusterStatus)(nil),               // 101: mesos.v1.maintenance.ClusterStatus
+	(*ViewEvent_TaskProgress)(nil),                  // 60: muster.protocol.v1.ViewEvent.TaskProgress
+	(*ViewEvent_Usage)(nil),                         // 61: muster.protocol.v1.ViewEvent.Usage
+	(*ViewEvent_FrameworkRemoved)(nil),              // 62: muster.protocol.v1.ViewEvent.FrameworkRemoved
+	(*ViewEvent_AgentRemoved)(nil),                  // 63: muster.protocol.v1.ViewEvent.AgentRemoved
+	(*ViewEvent_OfferRemoved)(nil),                  // 64: muster.protocol.v1.ViewEvent.OfferRemoved
+	(*ViewEvent_ExecutorRemoved)(nil),               // 65: muster.protocol.v1.ViewEvent.ExecutorRemoved
+	(*ViewEvent_OperationRemoved)(nil),              // 66: muster.protocol.v1.ViewEvent.OperationRemoved
+	(*ViewEvent_Maintenance)(nil),                   // 67: muster.protocol.v1.ViewEvent.Maintenance
+	(*mesos.AgentInfo)(nil),                         // 68: mesos.v1.AgentInfo
+	(*mesos.AgentInfo_Capability)(nil),              // 69: mesos.v1.AgentInfo.Capability
+	(*mesos.Task)(nil),                              // 70: mesos.v1.Task
+	(*mesos.FrameworkInfo)(nil),                     // 71: mesos.v1.FrameworkInfo
+	(*mesos.ExecutorInfo)(nil),                      // 72: mesos.v1.ExecutorInfo
+	(*mesos.Operation)(nil),                         // 73: mesos.v1.Operation
+	(*mesos.Resource)(nil),                          // 74: mesos.v1.Resource
+	(*mesos.AgentID)(nil),                           // 75: mesos.v1.AgentID
+	(*mesos.TaskInfo)(nil),                          // 76: mesos.v1.TaskInfo
+	(*mesos.FrameworkID)(nil),                       // 77: mesos.v1.FrameworkID
+	(*mesos.TaskID)(nil),                            // 78: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                        // 79: mesos.v1.KillPolicy
+	(*mesos.TaskStatus)(nil),                        // 80: mesos.v1.TaskStatus
+	(mesos.TaskState)(0),                            // 81: mesos.v1.TaskState
+	(*mesos.Offer_Operation)(nil),                   // 82: mesos.v1.Offer.Operation
+	(*mesos.OperationStatus)(nil),                   // 83: mesos.v1.OperationStatus
+	(*mesos.DrainConfig)(nil),                       // 84: mesos.v1.DrainConfig
+	(*mesos.ExecutorID)(nil),                        // 85: mesos.v1.ExecutorID
+	(*scheduler.Call)(nil),                          // 86: mesos.v1.scheduler.Call
+	(*mesos.Request)(nil),                           // 87: mesos.v1.Request
+	(*master.Call)(nil),                             // 88: mesos.v1.master.Call
+	(*scheduler.Event)(nil),                         // 89: mesos.v1.scheduler.Event
+	(*master.Response)(nil),                         // 90: mesos.v1.master.Response
+	(*scheduler.Response)(nil),                      // 91: mesos.v1.scheduler.Response
+	(*master.Response_GetAgents_Agent)(nil),         // 92: mesos.v1.master.Response.GetAgents.Agent
+	(*master.Response_GetFrameworks_Framework)(nil), // 93: mesos.v1.master.Response.GetFrameworks.Framework
+	(*mesos.Offer)(nil),                             // 94: mesos.v1.Offer
+	(*mesos.Role)(nil),                              // 95: mesos.v1.Role
+	(*master.Response_GetExecutors_Executor)(nil),   // 96: mesos.v1.master.Response.GetExecutors.Executor
+	(*mesos.InverseOffer)(nil),                      // 97: mesos.v1.InverseOffer
+	(*quota.QuotaConfig)(nil),                       // 98: mesos.v1.quota.QuotaConfig
+	(*mesos.MasterInfo)(nil),                        // 99: mesos.v1.MasterInfo
+	(*mesos.TimeInfo)(nil),                          // 100: mesos.v1.TimeInfo
+	(*mesos.OfferID)(nil),                           // 101: mesos.v1.OfferID
+	(*maintenance.Schedule)(nil),                    // 102: mesos.v1.maintenance.Schedule
+	(*maintenance.ClusterStatus)(nil),               // 103: mesos.v1.maintenance.ClusterStatus
 }
 var file_protocol_protocol_proto_depIdxs = []int32{
 	3,   // 0: muster.protocol.v1.AgentToMaster.register:type_name -> muster.protocol.v1.Register
@@ -5625,53 +5848,53 @@ var file_protocol_protocol_proto_depIdxs = []int32{
 	17,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
 	18,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
 	46,  // 24: muster.protocol.v1.MasterToAgent.proofs:type_name -> muster.protocol.v1.MasterToAgent.ProofsEntry
-	66,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
-	67,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	68,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
-	69,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
-	70,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
+	68,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
+	69,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	70,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
+	71,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
+	72,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
 	49,  // 30: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
-	71,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
-	72,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
+	73,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
+	74,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
 	4,   // 33: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
 	47,  // 34: muster.protocol.v1.Register.attribute_texts:type_name -> muster.protocol.v1.Register.AttributeTextsEntry
 	0,   // 35: muster.protocol.v1.Register.oversubscription:type_name -> muster.protocol.v1.Oversubscribed.Mode
-	72,  // 36: muster.protocol.v1.Register.unallocated_limit:type_name -> mesos.v1.Resource
-	73,  // 37: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
-	68,  // 38: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
+	74,  // 36: muster.protocol.v1.Register.unallocated_limit:type_name -> mesos.v1.Resource
+	75,  // 37: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
+	70,  // 38: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
 	9,   // 39: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
-	69,  // 40: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
-	74,  // 41: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
-	70,  // 42: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
+	71,  // 40: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
+	76,  // 41: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
+	72,  // 42: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
 	48,  // 43: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
-	75,  // 44: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 45: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
-	77,  // 46: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	75,  // 47: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	78,  // 48: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	79,  // 49: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
-	75,  // 50: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 51: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	75,  // 52: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 53: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
-	75,  // 54: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	81,  // 55: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
-	81,  // 56: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
-	82,  // 57: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
-	75,  // 58: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 59: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 60: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
-	69,  // 61: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	77,  // 44: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 45: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
+	79,  // 46: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	77,  // 47: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 48: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	81,  // 49: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
+	77,  // 50: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 51: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	77,  // 52: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	82,  // 53: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
+	77,  // 54: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 55: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
+	83,  // 56: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
+	84,  // 57: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
+	77,  // 58: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	77,  // 59: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	85,  // 60: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
+	71,  // 61: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
 	49,  // 62: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
 	49,  // 63: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
-	75,  // 64: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 65: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	75,  // 66: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 67: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	75,  // 68: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 69: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
-	72,  // 70: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
-	72,  // 71: muster.protocol.v1.Oversubscribed.unallocated_limit:type_name -> mesos.v1.Resource
+	77,  // 64: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	85,  // 65: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	77,  // 66: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	85,  // 67: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	77,  // 68: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
+	85,  // 69: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
+	74,  // 70: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
+	74,  // 71: muster.protocol.v1.Oversubscribed.unallocated_limit:type_name -> mesos.v1.Resource
 	30,  // 72: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
 	33,  // 73: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
 	34,  // 74: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
@@ -5685,75 +5908,83 @@ var file_protocol_protocol_proto_depIdxs = []int32{
 	40,  // 82: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
 	8,   // 83: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
 	31,  // 84: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
-	84,  // 85: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
-	85,  // 86: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
-	84,  // 87: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
-	84,  // 88: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
-	86,  // 89: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
+	86,  // 85: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
+	87,  // 86: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
+	86,  // 87: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
+	86,  // 88: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
+	88,  // 89: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
 	11,  // 90: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
-	75,  // 91: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
+	77,  // 91: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
 	50,  // 92: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
-	87,  // 93: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
-	88,  // 94: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
-	89,  // 95: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
+	89,  // 93: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
+	90,  // 94: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
+	91,  // 95: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
 	39,  // 96: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
 	51,  // 97: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
 	56,  // 98: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
 	42,  // 99: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
 	43,  // 100: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
 	57,  // 101: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
-	90,  // 102: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	61,  // 103: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
-	91,  // 104: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	60,  // 105: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
+	92,  // 102: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	63,  // 103: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
+	93,  // 104: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	62,  // 105: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
 	59,  // 106: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
 	58,  // 107: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
-	92,  // 108: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
-	62,  // 109: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	66,  // 110: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
-	93,  // 111: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
-	94,  // 112: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	63,  // 113: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
-	71,  // 114: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
-	64,  // 115: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
-	95,  // 116: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
-	62,  // 117: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	65,  // 118: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
-	96,  // 119: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
+	94,  // 108: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
+	64,  // 109: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	68,  // 110: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
+	95,  // 111: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
+	96,  // 112: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	65,  // 113: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
+	73,  // 114: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
+	66,  // 115: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
+	97,  // 116: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
+	64,  // 117: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	67,  // 118: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
+	98,  // 119: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
 	6,   // 120: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
-	75,  // 121: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 122: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	76,  // 123: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
-	73,  // 124: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
-	83,  // 125: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	85,  // 126: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
-	72,  // 127: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
-	72,  // 128: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
-	53,  // 129: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
-	72,  // 130: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
-	52,  // 131: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
-	54,  // 132: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
-	55,  // 133: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
-	97,  // 134: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
-	75,  // 135: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 136: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
-	68,  // 137: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
-	78,  // 138: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	75,  // 139: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 140: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	98,  // 141: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
-	99,  // 142: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
-	75,  // 143: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 144: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	83,  // 145: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	73,  // 146: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
-	100, // 147: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
-	101, // 148: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	149, // [149:149] is the sub-list for method output_type
-	149, // [149:149] is the sub-list for method input_type
-	149, // [149:149] is the sub-list for extension type_name
-	149, // [149:149] is the sub-list for extension extendee
-	0,   // [0:149] is the sub-list for field type_name
+	60,  // 121: muster.protocol.v1.ViewEvent.task_progress:type_name -> muster.protocol.v1.ViewEvent.TaskProgress
+	61,  // 122: muster.protocol.v1.ViewEvent.agent_usage:type_name -> muster.protocol.v1.ViewEvent.Usage
+	61,  // 123: muster.protocol.v1.ViewEvent.framework_usage:type_name -> muster.protocol.v1.ViewEvent.Usage
+	77,  // 124: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 125: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	78,  // 126: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
+	75,  // 127: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
+	85,  // 128: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
+	87,  // 129: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
+	74,  // 130: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
+	74,  // 131: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
+	53,  // 132: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
+	74,  // 133: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
+	52,  // 134: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
+	54,  // 135: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
+	55,  // 136: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
+	99,  // 137: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
+	77,  // 138: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 139: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
+	70,  // 140: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
+	80,  // 141: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	80,  // 142: muster.protocol.v1.ViewEvent.TaskProgress.status:type_name -> mesos.v1.TaskStatus
+	81,  // 143: muster.protocol.v1.ViewEvent.TaskProgress.state:type_name -> mesos.v1.TaskState
+	81,  // 144: muster.protocol.v1.ViewEvent.TaskProgress.status_update_state:type_name -> mesos.v1.TaskState
+	74,  // 145: muster.protocol.v1.ViewEvent.Usage.allocated:type_name -> mesos.v1.Resource
+	74,  // 146: muster.protocol.v1.ViewEvent.Usage.offered:type_name -> mesos.v1.Resource
+	77,  // 147: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 148: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	100, // 149: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
+	101, // 150: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
+	77,  // 151: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 152: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	85,  // 153: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	75,  // 154: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
+	102, // 155: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
+	103, // 156: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	157, // [157:157] is the sub-list for method output_type
+	157, // [157:157] is the sub-list for method input_type
+	157, // [157:157] is the sub-list for extension type_name
+	157, // [157:157] is the sub-list for extension extendee
+	0,   // [0:157] is the sub-list for field type_name
 }
 
 func init() { file_protocol_protocol_proto_init() }
@@ -5829,6 +6060,9 @@ func file_protocol_protocol_proto_init() {
 		(*ViewEvent_Maintenance_)(nil),
 		(*ViewEvent_Quota)(nil),
 		(*ViewEvent_History)(nil),
+		(*ViewEvent_TaskProgress_)(nil),
+		(*ViewEvent_AgentUsage)(nil),
+		(*ViewEvent_FrameworkUsage)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5836,7 +6070,7 @@ func file_protocol_protocol_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_protocol_proto_rawDesc), len(file_protocol_protocol_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   65,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -86,7 +86,7 @@ func (m *Lifecycle) AgentView(a *cluster.Agent) *master.Response_GetAgents_Agent
 		Pid:                new("slave(1)@" + a.Address),
 		RegisteredTime:     cluster.TimeInfo(a.Registered),
 		ReregisteredTime:   cluster.TimeInfo(a.Reregistered),
-		TotalResources:     a.Capacity().ProtoLike(a.Info.GetResources()),
+		TotalResources:     a.CapacityMessage(),
 		AllocatedResources: a.Allocated.Proto(),
 		OfferedResources:   a.Offered.Proto(),
 		Capabilities:       a.Caps,

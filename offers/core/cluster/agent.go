@@ -47,6 +47,7 @@ type Agent struct {
 	MarginOffsets MarginOffsets // the agent's learned corrections to its usage predictions
 	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
+	published     publishedCapacity
 
 	Lending Lending
 
@@ -81,6 +82,20 @@ type RecoveredAgent struct {
 
 // Capacity returns the agent's total resources, including revocable ones.
 func (a *Agent) Capacity() resource.Set { return a.Total.Add(a.Revocable).Add(a.Lending.Unallocated) }
+
+// CapacityMessage returns Capacity as immutable messages, which stay the same until the capacity changes.
+func (a *Agent) CapacityMessage() []*mesos.Resource {
+	if c := a.Capacity(); a.published.message == nil || !c.Equal(a.published.set) {
+		a.published = publishedCapacity{c, c.ProtoLike(a.Info.GetResources())}
+	}
+	return a.published.message
+}
+
+// publishedCapacity is a result of CapacityMessage.
+type publishedCapacity struct {
+	set     resource.Set
+	message []*mesos.Resource
+}
 
 // HasCapability reports whether the agent has capability t.
 func (a *Agent) HasCapability(t mesos.AgentInfo_Capability_Type) bool { return a.Caps.Has(t) }
