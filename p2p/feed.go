@@ -25,8 +25,8 @@ const (
 	maxFeedRequest = 2 * directory.MaxIndex
 	maxFeedFrame   = 8 << 20
 	// feedPauseEach limits the leader's CPU use for a follower that receives updates about all members. After each
-	// update, the leader pauses for this duration times the number of members, because computing an update takes time
-	// proportional to the cluster size.
+	// update, the leader pauses for this duration times the number of members, so that the changes of a large cluster
+	// share a message.
 	feedPauseEach = 50 * time.Microsecond
 	// surgeFeedPause is the minimum pause while many members are connecting. A starting node announces several records
 	// in quick succession, and the follower then has to verify only the last one.

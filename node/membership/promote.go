@@ -118,7 +118,7 @@ func (l *Leader) commitPromotion(ctx context.Context, peer, role string) error {
 
 // describeComplete adds the state of a node that may vote to p.
 func (l *Leader) describeComplete(ctx context.Context, p apitypes.Promotion) apitypes.Promotion {
-	status, candidates := l.quorum.Status(), l.peers.VoterCandidates()
+	status, candidates := l.quorum.Status(), l.peers.VoterCandidates(p.Peer)
 	p.Complete = true
 	p.Quorum, p.Reason = explainQuorumRole(p.Peer, status, candidates)
 	p.Changing = isQuorumChanging(status, candidates)

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -48,7 +49,7 @@ const (
 // SupportedKind returns the newest kind of replicated-state operation that a node's version supports, or 0 for an
 // unknown node.
 func (p *Peers) SupportedKind(peer string) int {
-	d, _ := p.mesh.Directory().Node(identity.PeerID(peer))
+	d, _ := p.mesh.Directory().SharedNode(identity.PeerID(peer))
 	kind, _ := strconv.Atoi(d.Labels[KindsLabel]) // 0 if the node is unknown
 	return kind
 }
@@ -79,9 +80,15 @@ func (p *Peers) RecountInterval() time.Duration {
 	return max(time.Second, time.Duration(p.mesh.Directory().Size())*30*time.Millisecond)
 }
 
-// VoterCandidates returns the nodes to consider when choosing voters, each marked as eligible or not.
-func (p *Peers) VoterCandidates() []elect.Node {
-	all := p.mesh.Directory().SharedNodes()
+// VoterCandidates returns the nodes to consider when choosing voters, each marked as eligible or not. It omits workers
+// and gateways, unless they are named in also or are still in the quorum.
+func (p *Peers) VoterCandidates(also ...string) []elect.Node {
+	quorum := p.quorum.Status()
+	named := slices.Clone(also)
+	for _, m := range slices.Concat(quorum.Voters, quorum.Standbys) {
+		named = append(named, m.ID)
+	}
+	all := candidateRecords(p.mesh.Directory(), named)
 	nodes := make([]elect.Node, 0, len(all))
 	for _, d := range all {
 		reaches, _ := strconv.Atoi(cmp.Or(d.Labels[ReachableCountLabel], "0"))
@@ -108,4 +115,16 @@ func (p *Peers) VoterCandidates() []elect.Node {
 		}
 	})
 	return nodes
+}
+
+// candidateRecords returns the nodes that claim a role that may vote, followed by the other named nodes.
+func candidateRecords(members *directory.Directory, named []string) []directory.Node {
+	all := members.SharedNodesWithRole(registry.MayVote)
+	for _, peer := range named {
+		d, known := members.SharedNode(identity.PeerID(peer))
+		if known && !slices.ContainsFunc(all, func(listed directory.Node) bool { return listed.Peer == d.Peer }) {
+			all = append(all, d)
+		}
+	}
+	return all
 }

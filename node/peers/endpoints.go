@@ -62,7 +62,7 @@ func apisOf(d directory.Node) []string {
 // Endpoints returns the ways to reach the cluster. It needs no leader, and contacts no other node.
 func (p *Peers) Endpoints() Endpoints {
 	d := p.mesh.Directory()
-	nodes := d.SharedNodesFunc(func(r *directory.Record) bool { return registry.MayVote(r.Labels[RoleLabel]) })
+	nodes := d.SharedNodesWithRole(registry.MayVote)
 	voters := d.LastVoters()
 	return listEndpoints(nodes, func(n directory.Node) bool { return slices.Contains(voters, n.Peer) }, d.ClusterNames())
 }

@@ -27,7 +27,7 @@ func (p *Peers) Members() []MemberInfo {
 	agents := p.registeredAgents()
 	for i := range out {
 		agent := agents[out[i].Peer].GetInfo()
-		d, known := p.mesh.Directory().Node(identity.PeerID(out[i].Peer))
+		d, known := p.mesh.Directory().SharedNode(identity.PeerID(out[i].Peer))
 		out[i].Alive = known && d.Alive
 		out[i].Name = cmp.Or(d.Name, out[i].Name) // the node may have been renamed since it joined
 		out[i].Hostname, out[i].AgentID, out[i].Address = cmp.Or(agent.GetHostname(), d.Labels[HostLabel]), agent.GetId().GetValue(), address.String(d)

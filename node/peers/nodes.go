@@ -32,7 +32,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 		role[identity.PeerID(s.ID)] = "standby"
 	}
 	agents := sync.OnceValue(p.registeredAgents)
-	known := p.mesh.Directory().Nodes()
+	known := p.mesh.Directory().SharedNodes()
 	for _, d := range known {
 		called := IdentifiersOf(d)
 		if called.Hostname == "" { // it is too long for a label, or a confined node may not claim it

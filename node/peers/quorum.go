@@ -5,7 +5,6 @@ import (
 
 	"muster/consensus"
 	"muster/offers/registry"
-	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
@@ -21,8 +20,7 @@ func (p *Peers) QuorumStatus() QuorumView {
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()
 	}
-	claimsToVote := func(r *directory.Record) bool { return registry.MayVote(r.Labels[RoleLabel]) }
-	for _, d := range p.mesh.Directory().SharedNodesFunc(claimsToVote) {
+	for _, d := range p.mesh.Directory().SharedNodesWithRole(registry.MayVote) {
 		if registry.MayVote(d.Labels[RoleLabel]) && p.quorum.IsOutdated(string(d.Peer)) {
 			out.Outdated = append(out.Outdated, d.Name)
 		}

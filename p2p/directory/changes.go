@@ -3,6 +3,7 @@ package directory
 import (
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"slices"
 
 	"muster/p2p/identity"
@@ -17,7 +18,12 @@ type changes struct {
 	coreChanged  chan struct{} // closed at the next change of the leadership or the voters; see CoreChanged
 	coreDigest   uint32        // result of CoreDigest; 0 while no leader is known
 	notifiedSize int           // size of the cluster when coreChanged was last closed
+
+	recent []identity.PeerID // the node that each of the latest revisions concerned, oldest first
 }
+
+// minRecent is how many revisions are retained in addition to one per member.
+const minRecent = 16
 
 func newChanges() changes {
 	return changes{changed: make(chan struct{}), coreChanged: make(chan struct{})}
@@ -29,6 +35,33 @@ func (d *Directory) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.changed
+}
+
+// ChangedSince returns the nodes whose record or liveness may have changed after a revision, and the current revision.
+// If the revision is 0 or too old, it returns all current members, so the deleted ones are then missing.
+func (d *Directory) ChangedSince(since uint64) (peers []identity.PeerID, revision uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.changedSince(since), d.revision
+}
+
+// changedSince requires d.mu.
+func (d *Directory) changedSince(since uint64) []identity.PeerID {
+	missed := d.revision - since
+	if since == 0 || missed > uint64(len(d.recent)) {
+		return slices.AppendSeq(make([]identity.PeerID, 0, len(d.entries)), maps.Keys(d.entries))
+	}
+	peers := slices.Clone(d.recent[len(d.recent)-int(missed):])
+	peers = slices.DeleteFunc(peers, func(p identity.PeerID) bool { return p == "" })
+	slices.Sort(peers)
+	return slices.Compact(peers)
+}
+
+// Version returns a number that increases whenever a Node changes, apart from its LastSeen and RoundTrip.
+func (d *Directory) Version() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.revision + d.ownerChanges
 }
 
 // CoreChanged is like Changed, but ignores changes to workers. It covers only the leadership, the voters, this node's
@@ -44,6 +77,11 @@ func (d *Directory) CoreChanged() <-chan struct{} {
 // hold d.mu.
 func (d *Directory) notifyChanged(p identity.PeerID) uint64 {
 	d.revision++
+	if retained := len(d.entries) + minRecent; len(d.recent) >= 2*retained {
+		d.recent = slices.Delete(d.recent, 0, len(d.recent)-retained)
+	}
+	d.recent = append(d.recent, p)
+
 	close(d.changed)
 	d.changed = make(chan struct{})
 	if p == d.self || slices.Contains(d.voters, p) || !similarSize(d.size(), d.notifiedSize) {

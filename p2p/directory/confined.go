@@ -18,6 +18,8 @@ const (
 type confinement struct {
 	confines func(role string) bool // nil if no member is confined
 	agents   map[string]identity.PeerID
+
+	ownerChanges uint64 // how often agents has changed
 }
 
 // Confine sets the function that reports whether members with a node role are confined. It must be called before the
@@ -33,6 +35,9 @@ func (d *Directory) Confines(c *identity.Certificate) bool {
 func (d *Directory) SetAgentOwners(owners map[string]identity.PeerID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if !maps.Equal(d.agents, owners) {
+		d.ownerChanges++
+	}
 	d.agents = owners
 }
 

@@ -50,6 +50,7 @@ type Directory struct {
 	down     map[identity.PeerID]bool              // the entries whose isAlive is false
 	held     map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
 	names    nameIndex
+	roles    roleIndex
 	epoch    uint64            // latest known epoch of the cluster
 	voters   []identity.PeerID // voters of the latest leadership, possibly restored from disk
 	saved    savedLeadership   // copy of the data on disk; owned by the caller of Save
@@ -88,7 +89,8 @@ type entry struct {
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
 func New(self identity.PeerID, alive time.Duration) *Directory {
 	return &Directory{
-		self: self, alive: alive, changes: newChanges(), names: nameIndex{}, down: map[identity.PeerID]bool{},
+		self: self, alive: alive, changes: newChanges(), names: nameIndex{}, roles: roleIndex{},
+		down:    map[identity.PeerID]bool{},
 		entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{},
 	}
 }
@@ -118,17 +120,17 @@ func (d *Directory) Nodes() []Node {
 
 // SharedNodes is like Nodes, but much cheaper in a large cluster. The caller must not modify labels or addresses.
 func (d *Directory) SharedNodes() []Node {
-	return d.SharedNodesFunc(func(*Record) bool { return true })
+	return d.SharedNodesWithRole(func(string) bool { return true })
 }
 
-// SharedNodesFunc is like SharedNodes, but omits the members for which keep returns false. keep receives the record as
-// the member has announced it, and must not call the Directory.
-func (d *Directory) SharedNodesFunc(keep func(*Record) bool) []Node {
+// SharedNodesWithRole is like SharedNodes, but returns only the members whose role is wanted. Its cost does not depend
+// on the other members. wanted receives the RoleLabel as members have announced it, and must not call the Directory.
+func (d *Directory) SharedNodesWithRole(wanted func(role string) bool) []Node {
 	d.mu.Lock()
-	peers := make([]identity.PeerID, 0, len(d.entries))
-	for p, e := range d.entries {
-		if e.record != nil && keep(e.record.Record) {
-			peers = append(peers, p)
+	var peers []identity.PeerID
+	for role, members := range d.roles {
+		if wanted(role) {
+			peers = slices.AppendSeq(slices.Grow(peers, len(members)), maps.Keys(members))
 		}
 	}
 	nodes := make([]Node, len(peers))
@@ -154,13 +156,20 @@ func (d *Directory) Len() int {
 
 // Node returns one member, or false if its record is not known.
 func (d *Directory) Node(p identity.PeerID) (Node, bool) {
+	n, known := d.SharedNode(p)
+	n.unshare()
+	return n, known
+}
+
+// SharedNode is like Node, but cheaper. The caller must not modify labels or addresses.
+func (d *Directory) SharedNode(p identity.PeerID) (Node, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
 	if e == nil || e.record == nil {
 		return Node{}, false
 	}
-	return d.node(p, e), true
+	return d.sharedNode(p, e), true
 }
 
 // IsDown reports whether a member's record is known, but the member is not alive. It is cheaper than Node.
@@ -245,6 +254,7 @@ func (d *Directory) applyRecord(a *Announcement, replace bool, now time.Time) (b
 	e.sum = sha256.Sum256(a.Raw)
 	d.held[e.sum] = a.Peer
 	d.names.replace(a.Peer, e.record, a)
+	d.roles.replace(a.Peer, e.record, a)
 	e.record, e.learned = a, now
 	if issued := a.issued(); issued.After(e.seen) && !issued.After(now) {
 		e.seen = issued
@@ -313,6 +323,7 @@ func (d *Directory) deleteEntry(p identity.PeerID) {
 	if e != nil && e.record != nil {
 		delete(d.held, e.sum)
 		d.names.replace(p, e.record, nil)
+		d.roles.replace(p, e.record, nil)
 		d.notifyChanged(p)
 	}
 }

@@ -72,8 +72,8 @@ func (d *Directory) NextUpdate(c *Cursor, now time.Time) (u Update, news bool, c
 	}
 	if u.Complete {
 		changed = d.changed
-		for p, e := range d.entries {
-			d.addChanges(&u, p, e, since, c.held, now)
+		for _, p := range d.changedSince(since) {
+			d.addChanges(&u, p, d.entries[p], since, c.held, now)
 		}
 	} else {
 		changed = d.coreChanged
