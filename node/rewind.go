@@ -16,18 +16,30 @@ func (n *Node) newRewindDetector() *rewind.Detector {
 	n.witness = &rewind.Witness{Testify: n.testify}
 	return rewind.New(rewind.Config{
 		Self: string(n.mesh.ID()), Next: n.agentGuard, Applied: n.quorum.Applied, Members: n.listWitnesses,
-		Query: n.queryWitness, Log: n.log,
+		ChangedSince: n.listChangedWitnesses, Query: n.queryWitness, Log: n.log,
+		IsAlive: func(peer string) bool {
+			d, _ := n.mesh.Directory().SharedNode(identity.PeerID(peer))
+			return d.Alive
+		},
 	})
 }
 
-func (n *Node) listWitnesses() ([]rewind.Member, <-chan struct{}) {
-	changed := n.mesh.Directory().Changed()
+func (n *Node) listChangedWitnesses(since uint64) (peers []string, revision uint64, changed <-chan struct{}) {
+	changed = n.mesh.Directory().Changed()
+	ids, revision := n.mesh.Directory().ChangedSince(since)
+	for _, id := range ids {
+		peers = append(peers, string(id))
+	}
+	return peers, revision, changed
+}
+
+func (n *Node) listWitnesses() []rewind.Member {
 	var members []rewind.Member
 	for _, d := range n.mesh.Directory().SharedNodes() {
 		mayVote := !d.Confined && registry.MayVote(d.Labels[peers.RoleLabel])
 		members = append(members, rewind.Member{Peer: string(d.Peer), Name: d.Name, Alive: d.Alive, MayVote: mayVote})
 	}
-	return members, changed
+	return members
 }
 
 func (n *Node) queryWitness(ctx context.Context, peer string, q rewind.Query) (rewind.Testimony, error) {

@@ -47,8 +47,13 @@ type Config struct {
 	Self    string // this node's peer ID
 	Next    Port
 	Applied func() consensus.Position
-	// Members returns all nodes including this one, and a channel that is closed at the next change.
-	Members func() ([]Member, <-chan struct{})
+	// Members returns all nodes including this one.
+	Members func() []Member
+	// IsAlive reports whether a node responds.
+	IsAlive func(peer string) bool
+	// ChangedSince returns the nodes that may have begun to respond after a revision, or all nodes for revision 0. It
+	// also returns the current revision, and a channel that is closed at the next change.
+	ChangedSince func(since uint64) (peers []string, revision uint64, changed <-chan struct{})
 	// Query delivers a query to a member's Witness.
 	Query func(ctx context.Context, peer string, q Query) (Testimony, error)
 	Log   *slog.Logger
@@ -78,6 +83,7 @@ type term struct {
 
 	mu       sync.Mutex
 	links    map[string]int     // the number of registered links, by peer ID
+	closed   map[string]bool    // the peers whose links have closed since the last round of queries
 	checked  map[string]bool    // the peers that have shown in this term that they are not ahead
 	ahead    map[string]bool    // the peers that keep claiming a later term, without proof
 	evidence map[string]receipt // the receipts that the log lacks, by peer ID
@@ -91,6 +97,7 @@ func (d *Detector) Lead(current *feature.Term) {
 		table:    feature.NewTable[history](current, storeName),
 		recorded: make(chan struct{}), rejected: make(chan struct{}, 1), unlinked: make(chan struct{}, 1),
 		links: map[string]int{}, checked: map[string]bool{}, ahead: map[string]bool{}, evidence: map[string]receipt{},
+		closed: map[string]bool{},
 	}
 	var err error
 	t.Read(func(s *registry.State) { t.history, err = readHistory(s) })
@@ -220,7 +227,7 @@ func (t *term) confirmEvidence(ctx context.Context) {
 
 // nameOf prefers the directory, because the replicated state lacks the nodes that joined after the image was taken.
 func (t *term) nameOf(peer string) (name string) {
-	members, _ := t.cfg.Members()
+	members := t.cfg.Members()
 	if at := slices.IndexFunc(members, func(m Member) bool { return m.Peer == peer }); at >= 0 {
 		return members[at].Name
 	}
@@ -236,9 +243,8 @@ func (t *term) isOnlyQuorum() bool {
 		}
 	}
 	// Voters may have been added after the last receipt. It takes two to form a majority without this node.
-	members, _ := t.cfg.Members()
 	others := 0
-	for _, m := range members {
+	for _, m := range t.cfg.Members() {
 		if m.MayVote && m.Peer != t.cfg.Self {
 			others++
 		}

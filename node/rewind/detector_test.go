@@ -44,6 +44,8 @@ type cluster struct {
 	shop      Testimony
 	queries   int
 	forwarded int // registrations that have reached the master
+
+	livenessReads int
 }
 
 func inCluster(t *testing.T, test func(*cluster)) {
@@ -84,11 +86,31 @@ func (c *cluster) elect(peer string) {
 	c.Detector = New(Config{
 		Self: peer, Next: master{c}, Log: slog.New(slog.DiscardHandler),
 		Applied: func() (at consensus.Position) { c.locked(func() { at = c.at }); return at },
-		Members: func() (all []Member, _ <-chan struct{}) { c.locked(func() { all = c.members }); return all, nil },
-		Query:   func(ctx context.Context, _ string, q Query) (Testimony, error) { return c.witness.Answer(ctx, q) },
+		Members: c.listMembers, IsAlive: c.isAlive, ChangedSince: c.changedSince,
+		Query: func(ctx context.Context, _ string, q Query) (Testimony, error) { return c.witness.Answer(ctx, q) },
 	})
 	_, c.endTerm = featuretest.Terms(c.log).Begin(c.Context(), c.term, c.Detector)
 	synctest.Wait()
+}
+
+func (c *cluster) listMembers() (all []Member) {
+	c.locked(func() { all = c.members })
+	return all
+}
+
+func (c *cluster) isAlive(peer string) bool {
+	c.locked(func() { c.livenessReads++ })
+	return slices.ContainsFunc(c.listMembers(), func(m Member) bool { return m.Peer == peer && m.Alive })
+}
+
+// changedSince describes a directory in which only the first revision has changed any member.
+func (c *cluster) changedSince(since uint64) (peers []string, _ uint64, _ <-chan struct{}) {
+	if since == 0 {
+		for _, m := range c.listMembers() {
+			peers = append(peers, m.Peer)
+		}
+	}
+	return peers, 1, nil
 }
 
 func (c *cluster) takeImage() (i image) {
@@ -435,6 +457,20 @@ func TestNodeWithoutAnAgentIsQueriedOnce(t *testing.T) {
 		c.locked(func() {
 			if c.queries != 1 {
 				c.Errorf("got %d queries, want 1", c.queries)
+			}
+		})
+	})
+}
+
+func TestClosedLinkCausesNoScanOfAllNodes(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		synctest.Sleep(time.Minute)
+		c.locked(func() { c.livenessReads = 0 })
+		c.register()
+		synctest.Sleep(time.Minute)
+		c.locked(func() {
+			if c.livenessReads != 1 {
+				t.Errorf("the leader checked %d nodes, want only the one whose link has closed", c.livenessReads)
 			}
 		})
 	})

@@ -137,6 +137,7 @@ func (l *agentLink) Closed(cause error) {
 		t.links[l.peer]--
 		if t.links[l.peer] == 0 {
 			delete(t.links, l.peer)
+			t.closed[l.peer] = true
 		}
 		backoff.Wake(t.unlinked)
 	}

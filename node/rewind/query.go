@@ -2,6 +2,7 @@ package rewind
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -32,10 +33,12 @@ type inquiry struct {
 // queryMembers runs until ctx is done. It is idle while all responding nodes have registered or answered.
 func (t *term) queryMembers(ctx context.Context) {
 	inquiries := map[string]*inquiry{}
+	var seen uint64
 	for ctx.Err() == nil {
 		backoff.Sleep(ctx, queryInterval)
-		members, changed := t.cfg.Members()
-		inquiries = t.updateInquiries(inquiries, members)
+		peers, revision, changed := t.cfg.ChangedSince(seen)
+		seen = revision
+		inquiries = t.updateInquiries(inquiries, peers)
 
 		var open []*inquiry
 		for _, q := range inquiries {
@@ -65,19 +68,25 @@ func (t *term) queryMembers(ctx context.Context) {
 	}
 }
 
-// updateInquiries returns an inquiry for each member that responds and has no link.
-func (t *term) updateInquiries(old map[string]*inquiry, members []Member) map[string]*inquiry {
+// updateInquiries returns an inquiry for each member that responds and has no link. Such a member already has an
+// inquiry, has changed in the directory, or has lost its link.
+func (t *term) updateInquiries(old map[string]*inquiry, changed []string) map[string]*inquiry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	peers := slices.AppendSeq(changed, maps.Keys(old))
+	peers = slices.AppendSeq(peers, maps.Keys(t.closed))
+	clear(t.closed)
+
 	current := map[string]*inquiry{}
-	for _, m := range members {
-		switch {
-		case !m.Alive || t.links[m.Peer] > 0:
-		case old[m.Peer] != nil:
-			current[m.Peer] = old[m.Peer]
-		default:
+	slices.Sort(peers)
+	for _, peer := range slices.Compact(peers) {
+		if t.links[peer] > 0 || !t.cfg.IsAlive(peer) {
+			continue
+		}
+		current[peer] = old[peer]
+		if current[peer] == nil {
 			retry := backoff.Backoff{Min: queryInterval, Max: maxQueryInterval}
-			current[m.Peer] = &inquiry{peer: m.Peer, due: time.Now(), retry: retry}
+			current[peer] = &inquiry{peer: peer, due: time.Now(), retry: retry}
 		}
 	}
 	for peer := range t.ahead {
