@@ -20,7 +20,7 @@ const (
 	validPerMachine = 500 * time.Microsecond
 
 	// checkPerMachine scales the refresh interval with the size of the cluster. Refreshes are at least this duration
-	// times the number of machines apart, because each refresh reads the data of every machine.
+	// times the number of machines apart, because a refresh may read the data of every machine.
 	checkPerMachine = 400 * time.Microsecond
 	// maxCheckInterval limits that time, which adds to how long the address of a stopping instance stays in use.
 	maxCheckInterval = 1250 * time.Millisecond
@@ -123,7 +123,7 @@ func (b *RecordCache) Lookup(ctx context.Context, name string, c Client) (record
 	}
 	e.Age, e.Leaderless = time.Since(zone.at), !b.source.HasLeader()
 	e.Unconfirmed = !e.Exists && zone.cluster.isRecovering()
-	forSize := min(time.Duration(len(zone.cluster.Machines))*validPerMachine, record.TTL*time.Second)
+	forSize := min(time.Duration(zone.cluster.size())*validPerMachine, record.TTL*time.Second)
 	switch {
 	case e.Leaderless:
 		e.ValidFor = max(freshFor, forSize)
@@ -160,7 +160,7 @@ func (b *RecordCache) requestRefresh(hasLeader bool, maxAge time.Duration) (*rec
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.zone.index != nil {
-		maxAge = max(maxAge, min(time.Duration(len(b.zone.cluster.Machines))*checkPerMachine, maxCheckInterval))
+		maxAge = max(maxAge, min(time.Duration(b.zone.cluster.size())*checkPerMachine, maxCheckInterval))
 		if !hasLeader || time.Since(b.zone.at) < max(maxAge, buildShare*time.Duration(b.zone.cost.Load())) {
 			return nil, time.Time{}
 		}

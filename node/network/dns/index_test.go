@@ -3,6 +3,7 @@ package dns
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/network/dns/record"
+	"muster/offers/extension/generation"
+	"muster/offers/mesos"
 	"muster/offers/view"
 )
 
@@ -78,6 +81,72 @@ func TestIndexRebuildsOnlyChangedBuckets(t *testing.T) {
 	}
 }
 
+func TestIndexReadsOnlyChangedRuns(t *testing.T) {
+	events := []string{framework("f", "marathon", "")}
+	for i := range 1000 {
+		events = append(events, task(fmt.Sprint(i), fmt.Sprint("web", i/100), 1, "RUNNING", ""))
+	}
+	c := clusterOf(t, events...)
+	before := newIndex(c, nil)
+	c.View = c.View.Clone()
+	c.View.Apply(view.TaskEvent(proto.CloneOf(c.View.Task("f", "0")), nil, false))
+	after, read := newIndex(c, before), 0
+	for first, run := range after.runs {
+		if before.runs[first] != run {
+			read++
+		}
+	}
+	if read != 1 || after.base != before.base {
+		t.Errorf("read %d of %d runs, and rebuilt the machines' records: %v; want one run and no machines",
+			read, len(after.runs), after.base != before.base)
+	}
+}
+
+func TestUpdatedIndexAgreesWithBuild(t *testing.T) {
+	for seed := range uint64(10) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		randomTask := func() *mesos.Task {
+			id, name := fmt.Sprint(r.IntN(200)), fmt.Sprint("web", r.IntN(20))
+			labels := fmt.Sprintf(`labels { labels { key: "MUSTER_INSTANCE" value: "%d" }
+				labels { key: %q value: "%d" } }`,
+				r.IntN(3), []string{"other", generation.Label}[r.IntN(2)], 1+r.IntN(3))
+			more := []string{"", discovered(fmt.Sprint("db", r.IntN(5), ".shop"))}[r.IntN(2)] + labels
+			state := []string{"RUNNING", "RUNNING", "KILLING", "FAILED"}[r.IntN(4)]
+			return viewOf(t, task(id, name, 1+r.IntN(2), state, more)).Task("f", id)
+		}
+		c := clusterOf(t, framework("f", "marathon", ""))
+		machines, names := c.Machines, map[string]bool{}
+		var zone *index
+		for step := range 60 {
+			c.View = c.View.Clone()
+			switch r.IntN(8) {
+			case 0:
+				alive := r.IntN(len(machines) + 1)
+				c.Machines = machines[:alive]
+				c.Down = machines[alive : alive+r.IntN(len(machines)-alive+1)]
+			case 1:
+				c.AwaitedTasks = []*mesos.Task{randomTask()}[:r.IntN(2)]
+			default:
+				for range 1 + r.IntN(8) {
+					c.View.Apply(view.TaskEvent(randomTask(), nil, r.IntN(5) == 0))
+				}
+			}
+
+			zone = newIndex(c, zone)
+			whole := Build(c)
+			for name := range whole.hosts {
+				names[name] = true
+			}
+			for name := range names {
+				got, want := zone.entry(name, Client{}), recordSets{whole}.entry(name, Client{})
+				if got.Exists != want.Exists || !slices.Equal(got.Addresses, want.Addresses) {
+					t.Fatalf("seed %d, step %d: %s resolves to %+v, want %+v", seed, step, name, got, want)
+				}
+			}
+		}
+	}
+}
+
 // BenchmarkRefresh measures the time to refresh the records after one task has changed and then to resolve that task's
 // service. The cluster has 10,000 machines and 1,000 services with 100 instances each.
 func BenchmarkRefresh(b *testing.B) {
@@ -93,7 +162,9 @@ func BenchmarkRefresh(b *testing.B) {
 		c.Machines = append(c.Machines, Machine{Agent: fmt.Sprint("x-S", i), Address: at, NeverVotes: i > 2})
 	}
 	zone := newIndex(c, nil)
+	b.ReportAllocs()
 	for b.Loop() {
+		c.View = c.View.Clone()
 		c.View.Apply(view.TaskEvent(proto.CloneOf(c.View.Task("f", "0")), nil, false))
 		zone = newIndex(c, zone)
 		if e := zone.entry("web0-shop0.marathon."+record.Zone, Client{}); len(e.Addresses) != 100 {

@@ -12,6 +12,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
+	"muster/offers/extension/generation"
 	"muster/offers/mesos"
 	"muster/offers/tenant"
 	"muster/offers/view"
@@ -25,6 +26,30 @@ type Cluster struct {
 	Down         []Machine               // unresponsive nodes, whose tasks may still be running
 	Hostnames    map[string][]netip.Addr // addresses of the frameworks' hostnames
 	NameServer   netip.Addr              // address at which this node serves DNS
+	Omitted      int                     // number of nodes that are in neither Machines nor Down
+}
+
+// size returns the number of nodes that may send queries.
+func (c Cluster) size() int { return len(c.Machines) + c.Omitted }
+
+// awaitedRunLength is the number of awaited tasks in one run.
+const awaitedRunLength = 64
+
+// taskRuns iterates over the frameworks and their tasks, in runs like those of view.View.TaskRuns.
+func (c Cluster) taskRuns(yield func(*mesos.FrameworkInfo, [][]*mesos.Task) bool) {
+	awaited := map[string][]*mesos.Task{}
+	for _, t := range c.AwaitedTasks {
+		id := t.GetFrameworkId().GetValue()
+		awaited[id] = append(awaited[id], t)
+	}
+	for _, f := range c.View.Frameworks() {
+		id := f.GetFrameworkInfo().GetId().GetValue()
+		runs := slices.Collect(c.View.TaskRuns(id))
+		runs = slices.AppendSeq(runs, slices.Chunk(awaited[id], awaitedRunLength))
+		if !yield(f.GetFrameworkInfo(), runs) {
+			return
+		}
+	}
 }
 
 // isRecovering reports whether some agents have not re-registered with a new leader yet. The records may then lack the
@@ -118,27 +143,24 @@ func Build(c Cluster) *Records {
 	}
 	b := newBuilder(c)
 	b.hosts = make(map[string][]address, expected)
-	b.addCluster(func(info *mesos.FrameworkInfo, domain string, tasks []*mesos.Task) {
+	b.addServers()
+	for info, runs := range c.taskRuns {
 		f := Framework{Name: info.GetName(), Tasks: []*Task{}}
-		b.addTasks(b.resolvable(tasks), domain, &f)
+		tasks := generation.DropSuperseded(slices.Concat(runs...))
+		tasks = slices.DeleteFunc(tasks, func(t *mesos.Task) bool { return !b.isResolvable(t) })
+		b.addTasks(tasks, domainOf(info), &f)
 		b.frameworks = append(b.frameworks, f)
-	})
+	}
 	return b.Records
 }
 
-// addCluster adds the records of the machines and schedulers, and passes each framework's tasks to addTasks.
-func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain string, tasks []*mesos.Task)) {
+func domainOf(info *mesos.FrameworkInfo) string { return dnsname.SanitizeName(tenant.DNSName(info)) }
+
+// addServers adds the records of the machines and schedulers, which do not depend on tasks.
+func (b *builder) addServers() {
 	b.addMachines()
-	awaited := map[string][]*mesos.Task{}
-	for _, t := range b.cluster.AwaitedTasks {
-		id := t.GetFrameworkId().GetValue()
-		awaited[id] = append(awaited[id], t)
-	}
 	for _, f := range b.cluster.View.Frameworks() {
-		info := f.GetFrameworkInfo()
-		id, domain := info.GetId().GetValue(), dnsname.SanitizeName(tenant.DNSName(info))
-		b.addScheduler(info, domain)
-		addTasks(info, domain, append(b.cluster.View.Tasks(id), awaited[id]...))
+		b.addScheduler(f.GetFrameworkInfo(), domainOf(f.GetFrameworkInfo()))
 	}
 	b.addBuiltInScheduler(ServicesFramework)
 	b.addBuiltInScheduler(jobsFramework)

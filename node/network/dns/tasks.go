@@ -8,7 +8,6 @@ import (
 
 	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
-	"muster/offers/extension/generation"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -110,12 +109,10 @@ func groupsOf(t *mesos.Task) (service, instance group) {
 	return group{name, wholeService}, group{name, index}
 }
 
-// resolvable filters tasks in place and returns the tasks that should have DNS records.
-func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
-	return slices.DeleteFunc(generation.DropSuperseded(tasks), func(t *mesos.Task) bool {
-		_, known := b.agents[t.GetAgentId().GetValue()]
-		return !known || fitnessOf(t) == unfit
-	})
+// isResolvable reports whether a task should have DNS records, unless it is superseded.
+func (b *builder) isResolvable(t *mesos.Task) bool {
+	_, known := b.agents[t.GetAgentId().GetValue()]
+	return known && fitnessOf(t) != unfit
 }
 
 // addTasks adds the records of one framework's resolvable tasks. If listing is not nil, it also appends the tasks and

@@ -12,11 +12,15 @@ import (
 // calling Build. It ignores offered and allocated resources, which change often and do not affect DNS.
 func sameRecords(a, b Cluster) bool {
 	sameRun := func(a, b []*mesos.Task) bool { return &a[0] == &b[0] }
-	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) &&
+	return sameServers(a, b) && a.Omitted == b.Omitted && a.isRecovering() == b.isRecovering() &&
 		slices.Equal(a.AwaitedTasks, b.AwaitedTasks) &&
-		slices.Equal(a.Down, b.Down) && a.isRecovering() == b.isRecovering() &&
+		slices.EqualFunc(slices.Collect(a.View.TaskRuns()), slices.Collect(b.View.TaskRuns()), sameRun)
+}
+
+// sameServers is like sameRecords, but disregards the tasks.
+func sameServers(a, b Cluster) bool {
+	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) && slices.Equal(a.Down, b.Down) &&
 		maps.EqualFunc(a.Hostnames, b.Hostnames, slices.Equal) &&
-		slices.EqualFunc(slices.Collect(a.View.TaskRuns()), slices.Collect(b.View.TaskRuns()), sameRun) &&
 		slices.EqualFunc(a.View.Frameworks(), b.View.Frameworks(), sameFramework) &&
 		slices.EqualFunc(a.View.Agents(), b.View.Agents(), sameAgent)
 }

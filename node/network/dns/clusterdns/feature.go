@@ -1,8 +1,11 @@
 package clusterdns
 
 import (
+	"context"
 	"log/slog"
 	"math/rand/v2"
+
+	"golang.org/x/sync/errgroup"
 
 	"muster/node/feature"
 	"muster/node/link"
@@ -32,12 +35,14 @@ type Config struct {
 // Feature resolves the cluster's names on one node.
 type Feature struct {
 	*dns.Resolver
-	cfg Config
+	cfg     Config
+	masters *dns.RecordCache // see masterSource
 }
 
 // New returns the resolver, and makes the name server use it.
 func New(cfg Config) *Feature {
 	f := &Feature{cfg: cfg}
+	f.masters = dns.NewRecordCache(&masterSource{cfg: &f.cfg})
 	voters := &nameVoters{cfg: &f.cfg}
 	voters.preferred.Store(rand.Uint32())
 	f.Resolver = dns.NewResolver(dns.NewRecordCache(f.newNameSource()), voters)
@@ -46,6 +51,14 @@ func New(cfg Config) *Feature {
 		cfg.Server.DelayPriming(voters.primeDelay)
 	}
 	return f
+}
+
+// Run refreshes the records that queries request, until ctx is done.
+func (f *Feature) Run(ctx context.Context) error {
+	var all errgroup.Group
+	all.Go(func() error { return f.masters.Run(ctx) })
+	all.Go(func() error { return f.Resolver.Run(ctx) })
+	return all.Wait()
 }
 
 // Routes declares the API of Mesos-DNS, and the lookups between members.

@@ -17,3 +17,17 @@ func TestConfinedNodeCannotAnnounceLocalOrClusterAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestMachinesAreListedOnlyAfterAChange(t *testing.T) {
+	var cache machineCache
+	listed := 0
+	for _, in := range []machineInputs{{version: 1}, {version: 1}, {version: 2}, {version: 2, leader: "a"}} {
+		cache.get(in, func() []directory.Node {
+			listed++
+			return nil
+		})
+	}
+	if listed != 3 {
+		t.Errorf("the directory was listed %d times, want 3", listed)
+	}
+}

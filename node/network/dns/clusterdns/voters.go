@@ -93,7 +93,7 @@ func (v *nameVoters) candidates() (out []directory.Node) {
 	l, mesh := v.cfg.Peers.Leadership(), v.cfg.Mesh
 	var last []directory.Node
 	for _, id := range l.Voters {
-		switch d, known := mesh.Directory().Node(id); {
+		switch d, known := mesh.Directory().SharedNode(id); {
 		case !known || !d.Alive || id == mesh.ID():
 		case id == l.Leader:
 			last = append(last, d)
@@ -128,13 +128,13 @@ func (f *Feature) serveDNSEntry(r *http.Request) (any, error) {
 		return nil, feature.Errorf(http.StatusBadRequest, "server: %w", err)
 	}
 	timeout := dnsEntryTimeout
-	if f.cfg.Peers.Leadership().Leader == "" {
+	if !f.cfg.hasLeader() {
 		// This node cannot refresh its records without a leader. Respond immediately, so that the requesting member can
 		// try the next voter.
 		timeout = 0
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	e, err := f.RecordCache().Lookup(ctx, query.Get("name"), c)
+	e, err := lookupForMember(ctx, f.masters, f.RecordCache(), query.Get("name"), c)
 	return e, feature.WithDefaultStatus(err, http.StatusServiceUnavailable)
 }

@@ -22,7 +22,7 @@ const (
 
 	primeInterval = time.Minute // minimum time between the lookups that primeRecords makes
 	// The interval grows with the delay, and thus with the cluster. The lookups of thousands of workers would otherwise
-	// make the voters index all tasks every second of a rollout.
+	// reach the voters throughout a rollout.
 	primeIntervalPerDelay = 60
 )
 
