@@ -132,6 +132,7 @@ func TestWorkerSpeaksOnlyOfItsOwnWorkloads(t *testing.T) {
 				t.Fatal(err)
 			}
 			l.view.Apply(view.TaskEvent(&mesos.Task{TaskId: &mesos.TaskID{Value: new(job + "_1")}, FrameworkId: framework, AgentId: agent}, nil, false))
+			l.view.Apply(view.TaskRemovedEvent("f", job+"_1", true))
 		}
 		for range 2 {
 			c, got := l.leading.Load(), l.report("worker", "foreign", workload.Day{PeakMem: 1})
@@ -187,6 +188,28 @@ func TestReportOfARunningTaskNeedsNoScanOfAllTasks(t *testing.T) {
 		got := l.report("worker", "job", workload.Day{PeakMem: 100})
 		if got["job"].PeakMem != 100 || l.leading.Load().placements.cached() != nil {
 			t.Errorf("got %+v, want the report to be accepted without an index of all tasks", got)
+		}
+	})
+}
+
+func TestReportOfAnEndedTaskNeedsNoScanOfRunningTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v, framework := view.New(), &mesos.FrameworkID{Value: new("f")}
+		v.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{FrameworkInfo: &mesos.FrameworkInfo{
+			Id: framework, Name: new("metronome"), Principal: new(acl.BuiltInPrincipal),
+		}}))
+		for _, id := range []string{"running_1", "ended_1"} {
+			v.Apply(view.TaskEvent(&mesos.Task{TaskId: &mesos.TaskID{Value: &id}, FrameworkId: framework}, nil, false))
+		}
+		began := time.Now()
+		got, err := new(placements).update(t.Context(), func(context.Context) (*view.View, error) {
+			if time.Since(began) >= viewDelay { // the view lags behind the placed tasks
+				v.Apply(view.TaskRemovedEvent("f", "ended_1", true))
+			}
+			return v, nil
+		})
+		if err != nil || len(got) != 1 || !got[placed{workload: "ended"}] {
+			t.Errorf("got %v (error %v), want only the workload that has ended", got, err)
 		}
 	})
 }

@@ -12,15 +12,19 @@ import (
 	"muster/offers/view"
 )
 
-// placements caches which workloads have current or recent tasks on each agent.
+// placements caches which workloads have completed tasks on each agent.
 type placements struct {
 	mu    sync.Mutex
 	built time.Time
 	all   map[placed]bool // replaced, never modified
 }
 
-// indexInterval limits how often all tasks are scanned, however many workers report new workloads.
-const indexInterval = time.Second
+const (
+	// indexInterval limits how often the completed tasks are scanned, however many workers report new workloads.
+	indexInterval = time.Second
+	// viewDelay is the time that a task gets to appear as completed in the view, once it is no longer placed.
+	viewDelay = 500 * time.Millisecond
+)
 
 type placed struct{ agent, workload string }
 
@@ -39,7 +43,7 @@ func (c *collector) dropForeign(ctx context.Context, peer string, r recorder.Rep
 		return err
 	}
 
-	// The tasks of the remaining workloads have ended, so only a scan of the view can find them.
+	// The tasks of the remaining workloads have ended, so only the view's history can have them.
 	var agents []*registry.Agent
 	c.term.Read(func(s *registry.State) { agents = s.AgentsOfPeer(peer) })
 	ran := func(all map[placed]bool, id string) bool {
@@ -91,18 +95,18 @@ func (p *placements) cached() map[placed]bool {
 	return p.all
 }
 
-// update returns an index that is newer than the call. Concurrent calls share one.
+// update returns an index that has the tasks which ended before the call. Concurrent calls share one.
 func (p *placements) update(ctx context.Context, read func(context.Context) (*view.View, error)) (map[placed]bool, error) {
-	asked := time.Now()
+	visible := time.Now().Add(viewDelay)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.built.After(asked) {
+	if !p.built.Before(visible) {
 		return p.all, nil
 	}
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-time.After(time.Until(p.built.Add(indexInterval))):
+	case <-time.After(max(time.Until(visible), time.Until(p.built.Add(indexInterval)))):
 	}
 	began := time.Now()
 	v, err := read(ctx)
@@ -112,7 +116,7 @@ func (p *placements) update(ctx context.Context, read func(context.Context) (*vi
 	p.built, p.all = began, map[placed]bool{}
 	for _, f := range slices.Concat(v.Frameworks(), v.CompletedFrameworks()) {
 		info := f.GetFrameworkInfo()
-		for _, t := range slices.Concat(v.Tasks(info.GetId().GetValue()), v.CompletedTasks(info.GetId().GetValue())) {
+		for _, t := range v.CompletedTasks(info.GetId().GetValue()) {
 			p.all[placed{t.GetAgentId().GetValue(), savings.WorkloadOf(info, t.GetTaskId().GetValue())}] = true
 		}
 	}
