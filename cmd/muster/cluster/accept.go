@@ -57,7 +57,7 @@ If a node's disk was cloned and the cluster rejects the wrong machine, use --mac
 // acceptMachine tries the members of the quorum in turn, because a rejected machine may reach only some of them.
 func acceptMachine(c *cobra.Command, nodes *client.Client, name, machine string) error {
 	var view apitypes.NodesView
-	if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
+	if err := nodes.GetJSON(c.Context(), nodesPath, &view); err != nil {
 		return err
 	}
 	member, err := apitypes.ResolveNode(view.Nodes, apitypes.NodeView.Identifiers, name)

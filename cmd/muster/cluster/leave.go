@@ -25,7 +25,7 @@ func leaveCommand() *cobra.Command {
 	var drain bool
 	c := cli.LocalCommand("leave", "Remove this node from its cluster gracefully", func(c *cobra.Command, nodes *client.Client) error {
 		var view apitypes.NodesView
-		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
+		if err := nodes.GetJSON(c.Context(), nodesPath, &view); err != nil {
 			return err
 		}
 		self := resolve.Self(view)

@@ -104,7 +104,7 @@ To remove a running node, prefer "muster node leave". If a new machine takes its
 // removal, and a context can select any voter. It returns nodes itself if no other node responds.
 func avoidNode(ctx context.Context, nodes *client.Client, peer string) (*client.Client, error) {
 	var view apitypes.NodesView
-	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err != nil {
+	if err := nodes.GetJSON(ctx, nodesPath, &view); err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Self && string(n.Peer) == peer }) {
@@ -115,7 +115,7 @@ func avoidNode(ctx context.Context, nodes *client.Client, peer string) (*client.
 		return nil, err
 	}
 	for _, other := range others {
-		if other.GetJSON(ctx, "/muster/v1/nodes", &view) == nil {
+		if other.GetJSON(ctx, nodesPath, &view) == nil {
 			return other, nil
 		}
 	}

@@ -28,6 +28,8 @@ import (
 // optionalTableTimeout limits the wait for the node table if the nodes can be listed without it.
 const optionalTableTimeout = 10 * time.Second
 
+const nodesPath = "/muster/v1/nodes"
+
 func nodeListCommand() *cobra.Command {
 	var filter cli.NodeFilter
 	c := cli.QueryCommand("list", "List and filter nodes", func(c *cobra.Command, nodes *client.Client) error {
@@ -94,10 +96,19 @@ func showMembers(c *cobra.Command, nodes *client.Client) error {
 }
 
 // fetchNodes returns the nodes that match filter. With a nil filter, it does not read the leader's node table.
-func fetchNodes(c *cobra.Command, nodes *client.Client, filter *cli.NodeFilter) (list nodeList, err error) {
-	if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &list.NodesView); err != nil {
-		return list, err
+func fetchNodes(c *cobra.Command, nodes *client.Client, filter *cli.NodeFilter) (nodeList, error) {
+	var view apitypes.NodesView
+	if err := nodes.GetJSON(c.Context(), nodesPath, &view); err != nil {
+		return nodeList{}, err
 	}
+	return describeNodes(c, nodes, view, filter)
+}
+
+// describeNodes is fetchNodes for a caller that already has the members.
+func describeNodes(
+	c *cobra.Command, nodes *client.Client, view apitypes.NodesView, filter *cli.NodeFilter,
+) (nodeList, error) {
+	list := nodeList{NodesView: view}
 	agents, err := resolve.AgentStates(c, nodes, list.NodesView)
 	var rows []nodetable.Row
 	if list.hasLeader = agents.ByID != nil; err == nil && filter != nil && (list.hasLeader || !filter.IsZero()) {

@@ -48,7 +48,7 @@ func printRawEvents(c *cobra.Command, nodes *client.Client) (err error) {
 		}
 	}
 	watching.Go(func() {
-		following("nodes", watch(ctx, readJSON[apitypes.NodesView](nodes, "/muster/v1/nodes"), nodeEvents, emit))
+		following("nodes", watch(ctx, readJSON[apitypes.NodesView](nodes, nodesPath), nodeEvents, emit))
 	})
 	watching.Go(func() { following("tokens", watchIfAllowed(ctx, readAdmissions(nodes), tokenEvents, emit)) })
 	watching.Go(func() {

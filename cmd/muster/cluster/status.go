@@ -1,13 +1,16 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/monitoring/problemclient"
 	"muster/node/problems"
@@ -36,10 +39,26 @@ func showStatus(c *cobra.Command, nodes *client.Client) (err error) {
 	if forScript {
 		filter = nil
 	}
-	if status.nodeList, err = fetchNodes(c, nodes, filter); err != nil {
+	var view apitypes.NodesView
+	if err := nodes.GetJSON(c.Context(), nodesPath, &view); err != nil {
 		return err
 	}
-	if status.List, err = problemclient.GetThroughNode(nodes).List(c.Context(), status.NodesView, false); err != nil {
+
+	// The leader may wait for the nodes' reports, so fetch the problems and the nodes' details concurrently.
+	ctx, cancel := context.WithCancel(c.Context())
+	defer cancel()
+	var listing errgroup.Group
+	listing.Go(func() (err error) {
+		status.List, err = problemclient.GetThroughNode(nodes).List(ctx, view, false)
+		return err
+	})
+	status.nodeList, err = describeNodes(c, nodes, view, filter)
+	if err != nil {
+		cancel()
+		_ = listing.Wait() // only the first error is reported
+		return err
+	}
+	if err := listing.Wait(); err != nil {
 		// Scripts use this command to list the nodes, so the failure is only listed as a problem.
 		s := &problems.Snapshot{Unchecked: map[string]string{"problems": err.Error()}}
 		status.List = problems.Filter{}.Select(s, problems.Find(s))

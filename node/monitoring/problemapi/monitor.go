@@ -21,7 +21,8 @@ const (
 // During a rollout in a large cluster, an evaluation visits every waiting instance, and can take seconds. Readers then
 // get the previous result sooner, and may cause fewer evaluations.
 const (
-	largeCluster     = 200 // nodes
+	largeCluster     = 200                    // nodes
+	largePollWait    = 200 * time.Millisecond // a round of polls covers only some nodes anyway
 	largeReadWait    = 500 * time.Millisecond
 	maxResultAge     = 10 * time.Second
 	maxResultAgeEach = 30 * time.Millisecond // per node, if that is longer
@@ -106,22 +107,22 @@ func (m *Monitor) Current(ctx context.Context) (current, unconfirmed []problems.
 
 // read returns a recent evaluation.
 func (m *Monitor) read(ctx context.Context, refresh bool) (*result, error) {
-	t, wait := m.current.Load(), pollWait
+	t := m.current.Load()
 	if t == nil {
 		return nil, feature.ErrNotLeading
-	}
-	if refresh {
-		wait = refreshWait
 	}
 	if refresh || t.latest.Load() == nil { // the poller needs the current nodes
 		t.requests.send(ctx, readWait, refresh)
 	}
-	t.poller.requests.send(ctx, wait, refresh)
-	wait = readWait
-	if !refresh && t.countNodes() > largeCluster {
-		wait = largeReadWait
+	forPolls, forEvaluation := pollWait, readWait
+	if refresh {
+		forPolls = refreshWait
+	} else if t.countNodes() > largeCluster {
+		forPolls = largePollWait
+		forEvaluation = largeReadWait
 	}
-	t.requests.send(ctx, wait, refresh)
+	t.poller.requests.send(ctx, forPolls, refresh)
+	t.requests.send(ctx, forEvaluation, refresh)
 	if r := t.latest.Load(); r != nil {
 		return r, nil
 	}
