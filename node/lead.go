@@ -54,8 +54,8 @@ func (n *Node) leading(p feature.Protocol) bool {
 // lastSeenOfDeadMembers returns when each unresponsive member was last seen, keyed by peer ID.
 func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	out := map[string]time.Time{}
-	for _, d := range n.mesh.Directory().SharedNodes() {
-		if !d.Alive && !d.LastSeen.IsZero() {
+	for _, d := range n.mesh.Directory().DownNodes() {
+		if !d.LastSeen.IsZero() {
 			out[string(d.Peer)] = d.LastSeen
 		}
 	}

@@ -18,7 +18,7 @@ func (n *Node) newHistory() *nodehistory.Feature {
 	return nodehistory.New(nodehistory.Config{
 		Terms: n.terms, Client: n.forwarder, Changed: members.Changed, Log: n.log,
 		Observe: func(peer string) nodehistory.Observation {
-			d, _ := members.Node(identity.PeerID(peer))
+			d, _ := members.SharedNode(identity.PeerID(peer))
 			return observationOf(d)
 		},
 		Down: func() map[string]nodehistory.Observation {

@@ -121,7 +121,7 @@ func (f *Feature) Members() []browse.Member {
 		if !v.Alive && f.Mesh.MissedRotation(v.Peer) {
 			member.Fault = problems.MissedRotation
 		}
-		if d, known := f.Mesh.Directory().Node(v.Peer); known {
+		if d, known := f.Mesh.Directory().SharedNode(v.Peer); known {
 			member.NAT = d.Reach == directory.ReachRelayed
 			member.Relayed = member.NAT && !d.ReachDisputed // as in the choice of voters
 		}

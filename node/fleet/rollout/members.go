@@ -128,7 +128,7 @@ func (c Mesh) Facts() (f Facts) {
 	list := ListMembers(c.Terms)
 	quorum, now := c.Quorum(), time.Now()
 	for _, n := range list {
-		d, _ := c.Node(identity.PeerID(n.Peer))
+		d, _ := c.SharedNode(identity.PeerID(n.Peer))
 		f.Members = append(f.Members, describeMember(n, d, quorum, now))
 	}
 	return f

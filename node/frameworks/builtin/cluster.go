@@ -43,15 +43,29 @@ func (b *Schedulers) offlineMachines(online []placement.Machine) (out []placemen
 	return out
 }
 
-// unresponsiveAgents returns the IDs of the agents on nodes that do not respond.
+// agentSet is a set of agent IDs that was derived from one version of the directory.
+type agentSet struct {
+	version uint64
+	agents  map[string]bool
+}
+
+// unresponsiveAgents returns the IDs of the agents on nodes that do not respond. The caller must not modify the result.
 func (b *Schedulers) unresponsiveAgents() map[string]bool {
-	out := map[string]bool{}
-	for _, d := range b.cfg.Mesh.Directory().DownNodes() {
+	members := b.cfg.Mesh.Directory()
+	version := members.Version()
+	if last := b.unresponsive.Load(); last != nil && last.version == version {
+		return last.agents
+	}
+
+	down := members.DownNodes()
+	agents := make(map[string]bool, len(down))
+	for _, d := range down {
 		if agent := d.Labels[peers.AgentLabel]; agent != "" {
-			out[agent] = true
+			agents[agent] = true
 		}
 	}
-	return out
+	b.unresponsive.Store(&agentSet{version, agents})
+	return agents
 }
 
 func (b *Schedulers) storedAgents() (agents []*registry.Agent) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"muster/node/apitypes"
 	"muster/node/config"
@@ -135,6 +136,7 @@ type Schedulers struct {
 	holders       holderCache
 	serviceUsage  serviceUsage
 	platforms     platformCache
+	unresponsive  atomic.Pointer[agentSet]
 	groupVolumes  placement.GroupVolumes
 	reboots       sync.Map // the time.Time of ExpectReboot, by peer ID
 }
