@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/services"
 	"muster/node/netmap"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
@@ -143,7 +144,8 @@ func (b *Builder) Update(now time.Time, store func(map[string][]byte) error) (*S
 }
 
 func (b *Builder) computeDelta(now time.Time) (d replica.Delta) {
-	if b.catalog.refresh(b.sources.Read) || b.latest == nil {
+	definitions, otherChanges := b.catalog.refresh(b.sources.Read)
+	if otherChanges || b.latest == nil || !b.setDefinitions(definitions) {
 		c := b.catalog.decode()
 		b.tasks.SetCatalog(c)
 		b.nodes.setPorts(&netmap.Map{Services: b.tasks.Services()}, tenant.NewDirectory(c.Groups, c.Grants))
@@ -157,8 +159,15 @@ func (b *Builder) computeDelta(now time.Time) (d replica.Delta) {
 		b.tasks.KeepBackends(b.Map(), nodes.awaited)
 	}
 	changes := b.tasks.Update()
-	if b.services.stale || changes.Services || nodes.affectsLiteralVIP || b.rangesChanged() {
+	var declared map[string]*netmap.Service
+	allStale := b.services.stale || changes.Services || nodes.affectsLiteralVIP
+	if !allStale {
+		declared, allStale = b.assignVIPs(changes.Declared.Items())
+	}
+	if allStale || b.rangesChanged() {
 		d.Services = b.updateServices(now, &changes.Backends)
+	} else {
+		d.Services = b.replaceServices(declared, &changes.Backends)
 	}
 	if b.rangesChanged() {
 		b.ranges = b.addresses.Ranges()
@@ -175,6 +184,16 @@ func (b *Builder) computeDelta(now time.Time) (d replica.Delta) {
 		d.JobTasks[id] = b.tasks.JobTask(id)
 	}
 	return d
+}
+
+// setDefinitions returns false if one of the definitions needs the whole catalog.
+func (b *Builder) setDefinitions(definitions []services.NetworkDefinition) bool {
+	for _, d := range definitions {
+		if !b.tasks.SetDefinition(d) {
+			return false
+		}
+	}
+	return true
 }
 
 func (b *Builder) rangesChanged() bool {

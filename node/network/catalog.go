@@ -88,17 +88,25 @@ func (c *catalog) markAllStale() { c.allStale = true }
 
 func (c *catalog) isStale() bool { return c.allStale || c.stale.Len() > 0 }
 
-// refresh reads the stale entries, and reports whether the result of decode may have changed.
-func (c *catalog) refresh(read func(func(*registry.State))) (changed bool) {
+// refresh reads the stale entries. It returns the new and modified definitions, and whether anything else in the result
+// of decode may have changed.
+func (c *catalog) refresh(read func(func(*registry.State))) (definitions []services.NetworkDefinition, other bool) {
 	if !c.isStale() {
-		return false
+		return nil, false
 	}
 	var values map[input][]byte
 	read(func(s *registry.State) { values = c.readChanges(s) })
 	for in, value := range values {
-		changed = c.setEntry(in.store, in.key, value) || changed
+		if !c.setEntry(in.store, in.key, value) {
+			continue
+		}
+		if d, found := c.definitions[in.key]; found && in.store == services.Store {
+			definitions = append(definitions, d)
+		} else {
+			other = true
+		}
 	}
-	return changed
+	return definitions, other
 }
 
 func (c *catalog) readChanges(s *registry.State) map[input][]byte {

@@ -104,6 +104,28 @@ func TestCostOfAnEventDoesNotGrowWithTheCluster_Long(t *testing.T) {
 	}
 }
 
+func TestCostOfADefinitionDoesNotGrowWithTheNumberOfServices(t *testing.T) {
+	cost := func(existing int) float64 {
+		w := newWorld(t)
+		define := func(i int) {
+			w.put(services.Store, fmt.Sprint(services.DefinitionKeyPrefix, "shop/s", i), json.RawMessage(`{"app":{}}`))
+		}
+		for i := range existing {
+			define(i)
+		}
+		w.update()
+		return allocatedBytes(func(i int) {
+			define(existing + i)
+			w.update()
+		})
+	}
+	small, large := cost(100), cost(1000)
+	t.Logf("%.0f bytes with 100 services, %.0f with 1,000", small, large)
+	if large > 2*small {
+		t.Error("want at most twice as much")
+	}
+}
+
 func TestIrrelevantEventsCauseNoUpdate(t *testing.T) {
 	w := newFleet(t, 3)
 	before := w.update()

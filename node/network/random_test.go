@@ -242,6 +242,20 @@ func (w *randomWorld) checkAgainstFullBuild() {
 	}
 }
 
+func TestSingleDefinitionsGiveTheSameMapAsAFullBuild(t *testing.T) {
+	for seed := range uint64(4) {
+		w := newRandomWorld(t, seed, 4)
+		for step := range 100 {
+			change := pick(w, w.changeCatalog, w.changeCatalog, w.changeCatalog, w.changeTask)
+			change(pick(w, w.nodes...))
+			w.checkAgainstFullBuild()
+			if t.Failed() {
+				t.Fatalf("seed %d, step %d", seed, step)
+			}
+		}
+	}
+}
+
 func TestIncrementalMapEqualsFullBuild_Long(t *testing.T) {
 	for seed := range uint64(16) {
 		nodes, steps := 4, 120

@@ -55,6 +55,38 @@ func (b *Builder) updateServices(now time.Time, stale *sets.Set[replica.BackendI
 			next[idle.Name] = &netmap.Service{Name: idle.Name, VIP: idle.Address}
 		}
 	}
+	return b.compareServices(old, next, stale)
+}
+
+// assignVIPs returns declared services with their virtual IPs, by name. If that fails, updateServices reports why.
+func (b *Builder) assignVIPs(names []string) (declared map[string]*netmap.Service, failed bool) {
+	declared = make(map[string]*netmap.Service, len(names))
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		vip, err := b.addresses.VIP(name)
+		if err != nil {
+			return nil, true
+		}
+		declared[name] = b.tasks.DeclaredService(name)
+		declared[name].VIP = vip
+	}
+	return declared, false
+}
+
+// replaceServices is like updateServices if only the given services have changed.
+func (b *Builder) replaceServices(
+	next map[string]*netmap.Service, stale *sets.Set[replica.BackendID],
+) map[string]*netmap.Service {
+	old := make(map[string]*netmap.Service, len(next))
+	for name, s := range next {
+		old[name] = b.services.entries[name]
+		b.services.entries[name] = s
+	}
+	return b.compareServices(old, next, stale)
+}
+
+func (b *Builder) compareServices(
+	old, next map[string]*netmap.Service, stale *sets.Set[replica.BackendID],
+) map[string]*netmap.Service {
 	changed := replica.CompareValues(old, next)
 	for name, s := range changed {
 		if s == nil || old[name] == nil || s.Kubernetes != old[name].Kubernetes {

@@ -45,23 +45,8 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 	tenants := tenant.NewDirectory(in.Groups, in.Grants)
 	members := in.networkMembers()
 	for _, d := range in.Definitions {
-		s := &netmap.Service{Name: netmap.ServiceName(d.ID), ID: d.ID, AllowFrom: d.AllowFrom, Routes: d.Routes}
+		s := declaredService(d, tenants, members)
 		all[s.Name] = s
-		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
-		for _, task := range d.LeftBehind { // a pod's backend has the ID of its instance
-			s.LeftBehind = append(s.LeftBehind, task, placement.InstanceOfTask(task))
-		}
-		s.Team = d.Team
-		isolation := tenants.IsolationSince(d.ID, d.Team)
-		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
-		if s.Compose != nil {
-			s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""
-			s.Compose.MembersOnly = s.Compose.Internal && !d.AllowAll && len(d.AllowFrom) == 0
-			if s.Compose.MembersOnly {
-				s.AllowFrom = slices.DeleteFunc(members.projectsOf(s.Compose, tenants.Tenants), isolation.Excludes)
-			}
-		}
-		s.AllowFrom = isolation.LimitClients(d.ID, s.AllowFrom, d.AllowAll)
 	}
 	addKubernetes(all, in.Kubernetes)
 	allowed := allowedBy(all)
@@ -69,6 +54,27 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 		s.Allowed = allowed.covers(s.ID)
 	}
 	return all
+}
+
+// declaredService returns the service of a definition, except for Allowed. Only a Compose service needs members.
+func declaredService(d services.NetworkDefinition, tenants tenant.Directory, members networkMembers) *netmap.Service {
+	s := &netmap.Service{Name: netmap.ServiceName(d.ID), ID: d.ID, AllowFrom: d.AllowFrom, Routes: d.Routes}
+	s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
+	for _, task := range d.LeftBehind { // a pod's backend has the ID of its instance
+		s.LeftBehind = append(s.LeftBehind, task, placement.InstanceOfTask(task))
+	}
+	s.Team = d.Team
+	isolation := tenants.IsolationSince(d.ID, d.Team)
+	s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
+	if s.Compose != nil {
+		s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""
+		s.Compose.MembersOnly = s.Compose.Internal && !d.AllowAll && len(d.AllowFrom) == 0
+		if s.Compose.MembersOnly {
+			s.AllowFrom = slices.DeleteFunc(members.projectsOf(s.Compose, tenants.Tenants), isolation.Excludes)
+		}
+	}
+	s.AllowFrom = isolation.LimitClients(d.ID, s.AllowFrom, d.AllowAll)
+	return s
 }
 
 // allowedPaths holds the entries of all allowFrom lists, without a final slash.
@@ -83,6 +89,9 @@ func allowedBy(all map[string]*netmap.Service) allowedPaths {
 	}
 	return allowed
 }
+
+// has reports whether some service has this entry in its allowFrom.
+func (allowed allowedPaths) has(entry string) bool { return allowed[strings.TrimSuffix(entry, "/")] }
 
 // covers reports whether some service admits the workload with the given path.
 func (allowed allowedPaths) covers(path string) bool {

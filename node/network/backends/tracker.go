@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"net/netip"
@@ -45,7 +46,8 @@ type outputTable struct {
 
 // Changes lists the results that an update may have changed.
 type Changes struct {
-	Services bool
+	Services bool             // any of them
+	Declared sets.Set[string] // the names of single services; see SetDefinition
 	Backends sets.Set[replica.BackendID]
 	JobTasks sets.Set[string]
 }
@@ -94,6 +96,36 @@ func (t *Tracker) SetCatalog(c Catalog) {
 	t.changes.Services = true
 }
 
+// SetDefinition adds or replaces one definition, if that affects no other service and no port of a node. Otherwise it
+// changes nothing and returns false, and the caller must use SetCatalog.
+func (t *Tracker) SetDefinition(d services.NetworkDefinition) bool {
+	old := cmp.Or(t.definitions[d.ID], &services.NetworkDefinition{})
+	samePorts := reflect.DeepEqual(old.Published, d.Published) && reflect.DeepEqual(old.Routes, d.Routes) &&
+		reflect.DeepEqual(old.Selectors, d.Selectors)
+	if !samePorts || old.ComposeLabels != nil || d.ComposeLabels != nil {
+		return false
+	}
+	s := declaredService(d, t.tenants, nil)
+	if !t.isIndependent(s) {
+		return false
+	}
+
+	s.Allowed = t.allowedJobs.covers(s.ID)
+	t.definitions[d.ID] = &d
+	t.declared[s.Name] = s
+	t.stale.AddAll(t.byService[d.ID])
+	t.changes.Declared.Add(s.Name)
+	return true
+}
+
+// isIndependent reports whether a new version of a service displaces no other, and leaves allowedJobs as it is.
+func (t *Tracker) isIndependent(s *netmap.Service) bool {
+	if old := t.declared[s.Name]; old != nil {
+		return old.ID == s.ID && !old.Kubernetes && slices.Equal(old.AllowFrom, s.AllowFrom)
+	}
+	return !slices.ContainsFunc(s.AllowFrom, func(entry string) bool { return !t.allowedJobs.has(entry) })
+}
+
 // SetNetwork sets the map's ranges and its netmap.Map.SharedNode, which determine where isolation is enforced.
 func (t *Tracker) SetNetwork(ranges netmap.Ranges, shared netmap.NodeID) {
 	same := shared == t.sharedNode && slices.Equal(ranges.Tasks, t.ranges.Tasks) && slices.Equal(ranges.VIPs, t.ranges.VIPs)
@@ -118,7 +150,9 @@ func (t *Tracker) RemoveHost(agent string) {
 }
 
 // Stale reports whether Update has any work.
-func (t *Tracker) Stale() bool { return t.stale.Len() > 0 || t.changes.Services }
+func (t *Tracker) Stale() bool {
+	return t.stale.Len() > 0 || t.changes.Services || t.changes.Declared.Len() > 0
+}
 
 // Update recomputes the sources whose inputs have changed.
 func (t *Tracker) Update() Changes {
@@ -217,6 +251,9 @@ func (t *Tracker) Services() map[string]*netmap.Service {
 	}
 	return all
 }
+
+// DeclaredService is like Services for one of Changes.Declared.
+func (t *Tracker) DeclaredService(name string) *netmap.Service { return new(*t.declared[name]) }
 
 // HasLabel reports whether a VIP label has the given name or address.
 func (t *Tracker) HasLabel(name string) bool { return t.labeled[name] > 0 }
