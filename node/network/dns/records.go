@@ -29,6 +29,11 @@ type Cluster struct {
 	Omitted      int                     // number of nodes that are in neither Machines nor Down
 }
 
+// ClusterOfMachines returns a Cluster without agents, frameworks and tasks.
+func ClusterOfMachines(alive, down []Machine, omitted int) Cluster {
+	return Cluster{View: view.New(), Machines: alive, Down: down, Omitted: omitted}
+}
+
 // size returns the number of nodes that may send queries.
 func (c Cluster) size() int { return len(c.Machines) + c.Omitted }
 

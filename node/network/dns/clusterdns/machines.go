@@ -10,7 +10,6 @@ import (
 	"muster/node/network/dns"
 	"muster/node/peers"
 	"muster/offers/registry"
-	"muster/offers/view"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -76,12 +75,8 @@ func newMachineList(in machineInputs, nodes []directory.Node) *machineList {
 	return l
 }
 
-// hostsOf returns the addresses of the live machines whose host names the frameworks use, by lower-case name.
-func (l *machineList) hostsOf(v *view.View, m *netmap.Map) map[string]netip.Addr {
-	wanted := map[string]bool{}
-	for _, f := range v.Frameworks() {
-		wanted[strings.ToLower(f.GetFrameworkInfo().GetHostname())] = true
-	}
+// findHosts returns the addresses of the live machines with the wanted host names. All names are in lower case.
+func (l *machineList) findHosts(wanted map[string]bool, m *netmap.Map) map[string]netip.Addr {
 	found := map[string]netip.Addr{}
 	for i, host := range l.hosts {
 		name := strings.ToLower(host.name)

@@ -8,7 +8,6 @@ import (
 	"muster/node/network/dns"
 	"muster/node/network/dns/record"
 	"muster/offers/registry"
-	"muster/offers/view"
 	"muster/p2p/directory"
 )
 
@@ -41,7 +40,7 @@ func (s *masterSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 		return nodes
 	})
 	omitted := max(members.Len()-len(list.alive)-len(list.down), 0)
-	return dns.Cluster{View: view.New(), Machines: list.alive, Down: list.down, Omitted: omitted}, nil
+	return dns.ClusterOfMachines(list.alive, list.down, omitted), nil
 }
 
 // lookupForMember returns the entry of a name from the records that are the cheapest to keep current.

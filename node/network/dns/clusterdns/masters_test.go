@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/node/network/dns"
-	"muster/offers/view"
 )
 
 // countedSource has one machine, which leads.
@@ -26,7 +25,7 @@ func (s *countedSource) Cluster(context.Context) (dns.Cluster, error) {
 		return dns.Cluster{}, errNoLeader
 	}
 	s.reads.Add(1)
-	return dns.Cluster{View: view.New(), Machines: []dns.Machine{{API: s.api, IsLeader: true}}}, nil
+	return dns.ClusterOfMachines([]dns.Machine{{API: s.api, IsLeader: true}}, nil, 0), nil
 }
 
 func TestNamesOfMastersNeedNoView(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"strings"
 	"time"
 
 	"muster/node/network/dns"
@@ -35,9 +36,14 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	}
 	members := s.cfg.Mesh.Directory()
 	list := s.machines.get(s.cfg.awaitMachines(ctx), members.SharedNodes)
+	hosts := map[string]bool{}
+	for _, f := range v.Frameworks() {
+		hosts[strings.ToLower(f.GetFrameworkInfo().GetHostname())] = true
+	}
 	return dns.Cluster{
 		View: v, AwaitedTasks: s.cfg.Views.TasksOfUnregisteredAgents(v), NameServer: s.cfg.Server.Address(),
-		Machines: list.alive, Down: list.down, Hostnames: s.lookups.Hostnames(ctx, v, list.hostsOf(v, s.cfg.Map())),
+		Machines: list.alive, Down: list.down,
+		Hostnames: s.lookups.Hostnames(ctx, v, list.findHosts(hosts, s.cfg.Map())),
 	}, nil
 }
 

@@ -31,3 +31,16 @@ func TestMachinesAreListedOnlyAfterAChange(t *testing.T) {
 		t.Errorf("the directory was listed %d times, want 3", listed)
 	}
 }
+
+func TestConfinedNodeGetsOnlyAnAcceptedHostName(t *testing.T) {
+	list := newMachineList(machineInputs{}, []directory.Node{{
+		Peer: "p", Name: "worker", Alive: true, Confined: true, Addresses: []string{"/ip4/192.168.1.2/tcp/5055"},
+		Labels: map[string]string{directory.HostLabel: "Driver"},
+	}})
+	for accepted, want := range map[string]bool{"Driver": true, "other": false} {
+		m := &netmap.Map{Nodes: map[netmap.NodeID]*netmap.Node{"p": {Hostname: accepted}}}
+		if got := list.findHosts(map[string]bool{"driver": true}, m); got["driver"].IsValid() != want {
+			t.Errorf("with the host name %q in the map, got %v", accepted, got)
+		}
+	}
+}
