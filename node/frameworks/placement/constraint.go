@@ -240,9 +240,16 @@ func (r *Request) smallestGroup(field, expected string) int {
 
 // equalValues compares attribute values. Numbers are compared to three decimals.
 func equalValues(a, b string) bool {
+	if a == b {
+		return true
+	}
+	if !strings.ContainsAny(a, "0123456789") || !strings.ContainsAny(b, "0123456789") { // a failed parse allocates
+		return false
+	}
+
 	x, errA := strconv.ParseFloat(a, 64)
 	y, errB := strconv.ParseFloat(b, 64)
-	return a == b || errA == nil && errB == nil && math.Abs(x-y) < 0.0005
+	return errA == nil && errB == nil && math.Abs(x-y) < 0.0005
 }
 
 // ExclusionReason returns why the request's constraints or images exclude a node, or "".

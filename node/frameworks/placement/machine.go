@@ -101,10 +101,19 @@ func FindReservation(machines []Machine, instance string) (Machine, Reservation,
 // PermanentRefusal returns the reason why the machine can never run an instance, even when it is empty. It returns the
 // zero Refusal if the instance would fit.
 func (m Machine) PermanentRefusal(a *definition.App) Refusal {
-	if why := (&Request{App: a}).unmetConstraint(m.node); why != "" {
+	return (&Request{App: a}).permanentRefusal(m)
+}
+
+// PermanentRefusals returns Machine.PermanentRefusal for many machines. It compiles the constraints only once.
+func PermanentRefusals(a *definition.App) func(Machine) Refusal {
+	return (&Request{App: a}).permanentRefusal
+}
+
+func (r *Request) permanentRefusal(m Machine) Refusal {
+	if why := r.unmetConstraint(m.node); why != "" {
 		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: UnfulfilledConstraint, Text: why}
 	}
-	return m.sizeRefusal(a)
+	return m.sizeRefusal(r.App)
 }
 
 // sizeRefusal is the part of PermanentRefusal that compares resources.
@@ -146,8 +155,9 @@ func Explain(a *definition.App, images ImageSupport, refusals []Refusal, machine
 	for _, r := range refusals {
 		hasVolume[r.Agent] = r.Reason == NoReservation
 	}
+	permanentRefusal := PermanentRefusals(a)
 	for _, m := range machines {
-		r := m.PermanentRefusal(a)
+		r := permanentRefusal(m)
 		if why := images.Mismatch(m.node); why != "" && r.Reason != UnfulfilledConstraint {
 			r = Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: UnfulfilledConstraint, Text: why}
 		}
