@@ -127,11 +127,29 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 		u.emit(statusUpdate(i, status))
 	}
 	if len(i.Members) > 0 || !i.SameAs(&before) {
-		u.storeInstance(i)
+		if u.hasOnlyStarted(&before, i) {
+			u.locate(i)
+		} else {
+			u.storeInstance(i)
+		}
 		u.noteProgress(&before, i)
 	} else if u.awaitsNodes { // the status confirms the stored state
 		u.convergeSoon(u.now)
 	}
+}
+
+// hasOnlyStarted reports whether an instance has begun to run, and awaits its first health check. That is stored with
+// the check's result, because a new leader learns it from the node. It is stored immediately if the task may leave data
+// behind or must not run twice, because the node may be absent when that matters.
+func (sv *Service) hasOnlyStarted(before, i *Instance) bool {
+	if !before.Started.IsZero() || !before.Unreachable.IsZero() || !i.Running() || len(i.Members) > 0 {
+		return false
+	}
+	a := sv.definitionOf(i)
+	if a == nil || a.RunsOnce() || !sv.awaitsHealthCheck(i) {
+		return false
+	}
+	return !i.Resident() && i.Layer == "" && len(a.GroupMounts()) == 0
 }
 
 // resume reactivates an instance whose task was believed to be gone but is still running. This can happen because the
