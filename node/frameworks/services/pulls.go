@@ -45,10 +45,9 @@ func (im *images) hasImages(sv *Service, agent, host string) bool {
 	if !im.pulling {
 		return true
 	}
-	p := sv.pulls[agent]
-	if config := sv.target().VersionInfo.LastConfigChange; p == nil || p.config != config {
-		p = &pullState{agent: agent, host: host, config: config}
-	} else if !p.retryDue {
+	p, config := sv.pulls[agent], sv.target().VersionInfo.LastConfigChange
+	isFirst := p == nil || p.config != config
+	if !isFirst && !p.retryDue {
 		return p.running == nil && p.failure == ""
 	}
 	if im.awaitsDigests(sv) {
@@ -61,7 +60,10 @@ func (im *images) hasImages(sv *Service, agent, host string) bool {
 	if sv.leavesForArchitecture(agent) {
 		return true
 	}
-	setKey(&sv.pulls, agent, p)
+	if isFirst {
+		p = &pullState{agent: agent, host: host, config: config}
+		setKey(&sv.pulls, agent, p)
+	}
 	sv.scope.add(agent)
 	p.retryDue, p.running = false, &Pull{Service: sv.id, Agent: agent, Tasks: tasks}
 	im.emit(Event{Pull: p.running})

@@ -92,6 +92,7 @@ type Service struct {
 
 	obstacleCache   placement.ObstacleCache
 	constraintCache constraintCache
+	tagCache        tagCache
 
 	usedBelow   int                        // every lower index has an instance
 	byOpenPorts map[int]map[*Instance]bool // the instances that have opened ports, by their number

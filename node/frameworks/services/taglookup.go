@@ -48,16 +48,29 @@ func (im *images) awaitsDigests(sv *Service) bool {
 	return len(sv.lookups) > 0
 }
 
+// tagCache holds the pinnableTags of a definition that had no instance. Without it, each of the first pulls of an
+// update would search all instances.
+type tagCache struct {
+	app   *definition.App
+	names []string
+}
+
+// arePinned reports whether the tags of a definition are cached, and each has a pin.
+func (c tagCache) arePinned(a *definition.App, pins tasklabel.ImagePins) bool {
+	return c.app == a && !slices.ContainsFunc(c.names, func(name string) bool { return pins.Find(name).Name == "" })
+}
+
 // startTagLookups resolves a tag only before any instance runs it, because the instance's digest would be unknown. A
 // failed lookup is repeated after a failed launch or pull, because the image may have been missing only briefly.
 func (im *images) startTagLookups(sv *Service, a *definition.App) {
 	n, retry := sv.firstVersionOf(a), sv.retryLookups
 	sv.retryLookups = false
-	if n < 0 || sv.hasInstanceOf(a, false) {
+	if n < 0 || (!retry && sv.tagCache.arePinned(a, sv.marks[n].Images)) || sv.hasInstanceOf(a, false) {
 		return
 	}
 	m, tags := sv.marks[n], pinnableTags(a)
-	for _, name := range slices.Sorted(maps.Keys(tags)) {
+	sv.tagCache = tagCache{a, slices.Sorted(maps.Keys(tags))}
+	for _, name := range sv.tagCache.names {
 		pin := m.Images.Find(name)
 		first := pin.Name == "" && !sv.hasInstanceOf(a, true)
 		again := pin.Name != "" && pin.Digest == "" && retry && m.StableSince.IsZero()
