@@ -11,8 +11,8 @@ import (
 )
 
 // A backlog holds the nodes of a global service that are at an ordinary step of a rollout: they wait for their turn, a
-// pull, an offer, a status update or a timeout. A reconciliation does not visit them, and reads their sums instead. A
-// node returns to the scope when its event arrives.
+// pull, an offer, a status update, a timeout or a response from the node. A reconciliation does not visit them, and
+// reads their sums instead. A node returns to the scope when its event arrives.
 type backlog struct {
 	nodes map[string]backlogEntry // by agent ID
 	sums  backlogSums
@@ -21,7 +21,8 @@ type backlog struct {
 	queued  []string
 	pulling []string
 
-	timeouts timers.Queue // each adds its agent to the scope
+	timeouts     timers.Queue    // each adds its agent to the scope
+	unresponsive map[string]bool // the agents that did not respond when they were added
 }
 
 // A backlogEntry is what a node adds to the sums.
@@ -67,6 +68,7 @@ func (b *backlog) remove(agent string) {
 	}
 
 	delete(b.nodes, agent)
+	delete(b.unresponsive, agent)
 	b.sums.add(e, -1)
 	b.timeouts.Stop(e.timeout)
 	b.queued = removeSorted(b.queued, agent)
@@ -115,8 +117,11 @@ func (u updater) addQueued(c *census) {
 
 // isOrdinary reports whether nothing but the task of a node's instance can change a decision about the node.
 func (u updater) isOrdinary(agent string, g *globalState) bool {
-	if u.agentTable.ByID[agent].State != agents.Active || !u.agentTable.Responds(agent) ||
-		g.unresolved[agent] != "" || u.rolloutSkips(agent) || u.wasBroken(agent) {
+	if u.agentTable.ByID[agent].State != agents.Active || g.unresolved[agent] != "" || u.rolloutSkips(agent) ||
+		u.wasBroken(agent) {
+		return false
+	}
+	if u.rollout != nil && !u.agentTable.Responds(agent) { // it affects the plan of the waves
 		return false
 	}
 
@@ -139,7 +144,7 @@ func (u updater) addToBacklog(sl *slot) {
 		return // the node has changed during the reconciliation
 	}
 
-	e := backlogEntry{progress: u.progressOf(sl)}
+	e, responds := backlogEntry{progress: u.progressOf(sl)}, u.agentTable.Responds(sl.agent)
 	var timeout time.Time
 	if i != nil {
 		e.hasInstance = true
@@ -154,6 +159,10 @@ func (u updater) addToBacklog(sl *slot) {
 		}
 	case i.Phase() == instance.Stopping:
 		e.underway = true
+	case !responds: // the census leaves it out
+		if i.Unproven && u.ready(i) { // proveInstances polls it
+			return
+		}
 	case u.reasonToReplace(i) != noReason:
 		if !u.stable(i) || u.outlivesRejection(i) {
 			return
@@ -175,6 +184,9 @@ func (u updater) addToBacklog(sl *slot) {
 	if !timeout.IsZero() {
 		sv, agent := u.Service, sl.agent
 		e.timeout = b.timeouts.Schedule(timeout, func() { sv.scope.add(agent) })
+	}
+	if !responds {
+		setKey(&b.unresponsive, sl.agent, true)
 	}
 	setKey(&b.nodes, sl.agent, e)
 	b.sums.add(e, 1)

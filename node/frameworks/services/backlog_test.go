@@ -194,6 +194,43 @@ func TestBacklogFollowsChangesOfSingleNodes(t *testing.T) {
 	compareWithVisitingAllNodes(t, `"constraints":[["rack","UNLIKE","retired"]],`, (*globalFleet).stepWithNodeChanges)
 }
 
+// stepWithOutages is like step, but sometimes changes which of many nodes respond first.
+func (f *globalFleet) stepWithOutages(random *rand.Rand) {
+	if random.IntN(100) < 3 {
+		f.unresponsive = map[string]bool{}
+		for range random.IntN(len(f.hosts) / 2) {
+			f.unresponsive["agent-"+f.hosts[random.IntN(len(f.hosts))]] = true
+		}
+		f.wait(2)
+	}
+	f.step(random)
+}
+
+func TestBacklogFollowsOutages(t *testing.T) {
+	compareWithVisitingAllNodes(t, "", (*globalFleet).stepWithOutages)
+}
+
+func TestUpdateDoesNotRevisitUnresponsiveNodes(t *testing.T) {
+	f := newGlobalFleet(t, 40, byTenths)
+	for range 2 {
+		for _, host := range f.hosts {
+			f.advance(host)
+		}
+	}
+	f.unresponsive = map[string]bool{}
+	for _, host := range f.hosts[10:] {
+		f.unresponsive["agent-"+host] = true
+	}
+	f.run(`change /g :: {"cmd":"1"}`)
+
+	f.advance(f.hosts[0])
+	f.advance(f.hosts[1])
+	sv := f.service()
+	if visited := len(sv.Instances) - sv.global.outOfScope; visited > 2 {
+		t.Errorf("an event has visited %d nodes, want at most 2", visited)
+	}
+}
+
 func compareWithVisitingAllNodes(t *testing.T, moreFields string, step func(*globalFleet, *rand.Rand)) {
 	for name, fields := range fleetShapes {
 		for seed := range uint64(2) {

@@ -73,8 +73,14 @@ func (u updater) widenScope() {
 	}
 
 	sc.backlog.timeouts.FireDue(u.now)
-	for agent := range u.agentTable.Unresponsive() {
-		if sc.backlog.has(agent) {
+	unresponsive := u.agentTable.Unresponsive()
+	for agent := range unresponsive {
+		if !sc.backlog.unresponsive[agent] && sc.backlog.has(agent) {
+			sc.add(agent)
+		}
+	}
+	for agent := range sc.backlog.unresponsive {
+		if !unresponsive[agent] {
 			sc.add(agent)
 		}
 	}
@@ -209,11 +215,10 @@ func (u updater) narrowScope() {
 			keep(l.Agent)
 		}
 	}
-	replanned := sc.agents == nil && u.inRollout()
 	*sc = scope{
 		agents: next, backlog: sc.backlog, basis: g.basis, images: g.images, global: g, canaryIndexes: u.canaryIndexes,
 	}
-	if replanned { // enterScope may have discarded the timeouts after proveInstances had relied on them
+	if !sc.backlog.timeouts.Next().IsZero() { // enterScope may have discarded some after proveInstances relied on them
 		u.armTimer()
 	}
 }
