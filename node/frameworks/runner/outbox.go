@@ -145,8 +145,12 @@ func (o *outbox) admit(last *pendingCall) (admitted []*pendingCall) {
 
 // confirm records a status update. The leader reports TASK_STAGING without having heard from the agent.
 func (o *outbox) confirm(status *mesos.TaskStatus) {
-	if status.GetState() != mesos.TaskState_TASK_STAGING {
-		o.update(func() { o.window.confirm(time.Now(), status.GetTaskId().GetValue()) })
+	task := status.GetTaskId().GetValue()
+	o.mu.Lock()
+	isCharged := o.window.charges[task] != nil
+	o.mu.Unlock()
+	if isCharged && status.GetState() != mesos.TaskState_TASK_STAGING {
+		o.update(func() { o.window.confirm(time.Now(), task) })
 	}
 }
 

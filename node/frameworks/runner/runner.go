@@ -67,6 +67,7 @@ type Runner[C Core[E], E any] struct {
 	id  atomic.Value // the stored framework ID, a string
 
 	storing chan struct{} // serializes commits; a concurrent write would discard the staged parts of a commit
+	steps   stepLimit
 
 	mu     sync.Mutex
 	open   bool // requests are accepted
@@ -87,7 +88,9 @@ func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Runner[C, E]{cfg: cfg, storing: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	return &Runner[C, E]{
+		cfg: cfg, storing: make(chan struct{}, 1), steps: newStepLimit(), wake: make(chan struct{}, 1),
+	}
 }
 
 // Lead runs the Core until the term ends. Requests are accepted as soon as Lead returns.
@@ -163,6 +166,10 @@ func (r *Runner[C, E]) take() []job[C] {
 	defer r.mu.Unlock()
 	jobs := r.queue
 	r.queue = nil
+	select {
+	case <-r.wake: // it was for these jobs, or for the Tick that follows them
+	default:
+	}
 	return jobs
 }
 
@@ -171,6 +178,7 @@ func (r *Runner[C, E]) take() []job[C] {
 func (r *Runner[C, E]) Do(ctx context.Context, f func(core C, now time.Time) error) error {
 	done := make(chan error, 1)
 	r.put(job[C]{f, func(err error) { done <- err }})
+	backoff.Wake(r.steps.requested)
 	select {
 	case err := <-done:
 		return err
@@ -205,6 +213,9 @@ func (r *Runner[C, E]) runCore(ctx context.Context, term *feature.Term) error {
 			return context.Cause(ctx)
 		case <-r.wake:
 		case <-timer.C:
+		}
+		if c, ok := any(core).(batching); ok && c.BatchesEvents() {
+			r.steps.wait(ctx)
 		}
 		if err := r.step(ctx, core, f); err != nil {
 			return err
