@@ -23,11 +23,13 @@ type Batch struct {
 	offers   []*Offer          // in the order received
 	byRoom   []*Offer          // the same offers, sorted by free CPUs in descending order
 	reserved map[string]*Offer // maps an instance ID to the offer that holds its reservation
+
+	refuseSeconds float64
 }
 
 // NewBatch returns a Batch for the given offers. The argument random is used to pick host ports.
 func NewBatch(now time.Time, offers []*mesos.Offer, random *rand.Rand) *Batch {
-	b := &Batch{now: now, random: random, reserved: map[string]*Offer{}}
+	b := &Batch{now: now, random: random, reserved: map[string]*Offer{}, refuseSeconds: declineSeconds}
 	for position, received := range offers {
 		o := newOffer(received)
 		o.position = position
@@ -139,9 +141,12 @@ func (b *Batch) use(o *Offer, consume func()) {
 	b.byRoom[from+passed] = o
 }
 
+// RefuseFor sets how long the leader does not offer the unused resources again.
+func (b *Batch) RefuseFor(d time.Duration) { b.refuseSeconds = d.Seconds() }
+
 // Calls returns the calls that accept the used offers and decline the others.
 func (b *Batch) Calls() (calls []*scheduler.Call) {
-	filters := &mesos.Filters{RefuseSeconds: proto.Float64(declineSeconds)}
+	filters := &mesos.Filters{RefuseSeconds: proto.Float64(b.refuseSeconds)}
 	var unused []*mesos.OfferID
 	for _, o := range b.offers {
 		operations, ids := o.allOperations(), append([]*mesos.OfferID{o.id}, o.mergedIDs...)

@@ -79,10 +79,10 @@ func (sv *Service) capacityDeadline() time.Time {
 	switch {
 	case sv.since.IsZero() || sv.steady:
 		return time.Time{}
-	case sv.madeRoom.After(sv.since):
+	case sv.madeRoom.After(sv.offeredSince()):
 		return sv.madeRoom.Add(capacityWait)
 	}
-	return sv.since.Add(capacityWait)
+	return sv.offeredSince().Add(capacityWait)
 }
 
 func (sv *Service) outOfCapacity(now time.Time) bool {

@@ -109,13 +109,13 @@ const unfitNodeDelay = 3 * time.Second
 
 // unfitNodes returns why free resources would not help on the nodes that a global service waits for, by agent ID.
 func (sv *Service) unfitNodes(now time.Time) map[string]string {
-	if len(sv.global.waiting) == 0 || sv.since.IsZero() || now.Sub(sv.since) < unfitNodeDelay {
+	if len(sv.global.waiting) == 0 || sv.since.IsZero() || now.Sub(sv.offeredSince()) < unfitNodeDelay {
 		return nil
 	}
-	faults := map[string]string{}
+	faults, permanentRefusal := map[string]string{}, placement.PermanentRefusals(sv.Active)
 	for _, m := range sv.agentTable.RecentMachines(sv.lastSettled) {
 		if agent := m.Node().Agent; sv.global.waiting[agent] != nil {
-			faults[agent] = cmp.Or(m.Fault(sv.Active), m.PermanentRefusal(sv.Active).Text)
+			faults[agent] = cmp.Or(m.Fault(sv.Active), permanentRefusal(m).Text)
 		}
 	}
 	return faults

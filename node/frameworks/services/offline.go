@@ -82,7 +82,7 @@ func (sv *Service) cutOffDeadline() time.Time {
 	if sv.deployment == nil || sv.since.IsZero() {
 		return time.Time{}
 	}
-	return sv.since.Add(capacityWait)
+	return sv.offeredSince().Add(capacityWait)
 }
 
 // settledExceptCutOff reports whether a service matches its active definition, apart from at least one index that waits

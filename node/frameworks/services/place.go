@@ -36,7 +36,7 @@ func (s *Scheduler) placer(now time.Time, sv *Service, b *placement.Batch) place
 }
 
 // place starts tasks on the offers for one group or for all, the longest-waiting service first, and declines the rest.
-func (s *Scheduler) place(now time.Time, offers []*mesos.Offer, withPaced bool) {
+func (s *Scheduler) place(now time.Time, offers []*mesos.Offer, to audience) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	b.ExplainOversubscription(s.policy)
 	b.AvoidNodePorts(s.policy)
@@ -54,7 +54,13 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer, withPaced bool) 
 			compareWaiting(a, b),
 		)
 	})
-	if !withPaced {
+	if to != allServices && !slices.ContainsFunc(waiting, func(sv *Service) bool { return !sv.isPaced() }) {
+		b.RefuseFor(driver.RetryInterval) // the rollout requests the offers that it needs
+	}
+	switch to {
+	case unpacedFirst: // the rollout would take the resources that a failed instance has just freed
+		slices.SortStableFunc(waiting, func(a, b *Service) int { return compareBool(a.isPaced(), b.isPaced()) })
+	case unpacedOnly:
 		waiting = slices.DeleteFunc(waiting, (*Service).isPaced)
 	}
 	for _, sv := range waiting {

@@ -229,6 +229,7 @@ type Summary struct {
 
 	Obstacle      *placement.Obstacle // why the wait cannot end, or nil
 	QuotaShortage string              // why the group's quota does not allow the next instance now, or ""
+	Paced         bool                // it waits for the earlier launches of a large rollout, so Refusals is nil
 	Draining      []string            // the agents whose drains wait for the service
 
 	Unresponsive     int    // instances on unresponsive nodes that are not temporary
@@ -270,6 +271,10 @@ func (sv *Service) summary(now time.Time) Summary {
 	}
 	if out.Waiting {
 		out.QuotaShortage = sv.policy.QuotaShortage(sv.id, sv.nextCharge())
+	}
+	if sv.awaitsTurn() {
+		out.Paced = true
+		out.Refusals = nil
 	}
 	out.Uncounted = out.Changing && sv.App.IsGlobal() && sv.global == nil
 	mayBeEmpty := func(name string) bool { return name != pool.All && sv.policy.IsTemporaryPool(name) }

@@ -22,9 +22,10 @@ const Store = "services"
 type Scheduler struct {
 	*state
 	parts
-	offers  offerQueue
-	needs   placement.Needs
-	recount recount
+	offers   offerQueue
+	deferred deferredOffers
+	needs    placement.Needs
+	recount  recount
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
 	secretsRolled bool
 
@@ -79,6 +80,10 @@ func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework
 // Idle reports whether the scheduler has no work, and therefore does not need to subscribe as a framework.
 func (s *Scheduler) Idle() bool { return len(s.services) == 0 && s.storage.Idle() }
 
+// BatchesEvents reports whether events may wait briefly while many arrive. A small cluster causes too few of them to
+// be worth the delay.
+func (s *Scheduler) BatchesEvents() bool { return len(s.policy.Agents()) > smallCluster }
+
 // Handle applies an event from the framework's subscription. The scheduler reacts to all accumulated events in the next
 // call of Tick.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
@@ -124,6 +129,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	}
 	s.settle(now)
 	s.placeOffers(now)
+	s.requestDeferred(now)
 	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
 	s.driver.Tick(now, s.demand.Roles())
 	s.needs.Update(now, s.driver, s.policy, len(s.starting) > 0, s.waitingTasks)
@@ -131,7 +137,7 @@ func (s *Scheduler) Tick(now time.Time) {
 
 // Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (s *Scheduler) Deadline() time.Time {
-	return driver.Earliest(s.timers.Next(), s.needs.Deadline(), s.driver.Deadline(), s.offers.due)
+	return driver.Earliest(s.timers.Next(), s.needs.Deadline(), s.driver.Deadline(), s.pacingDeadline())
 }
 
 // TakeOutput returns and clears the pending output. The entries must be stored before the calls are sent.
@@ -162,6 +168,7 @@ func (s *Scheduler) settle(now time.Time) {
 	}
 	s.expireFormerNodes(now)
 	s.lastSettled = now
+	s.recordPacing(now)
 	s.storage.Begin(now)
 	s.agentTable.ResetLiveness()
 	s.timers.FireDue(now)

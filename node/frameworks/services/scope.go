@@ -234,6 +234,9 @@ func (sv *Service) needsAttention(i *Instance) bool {
 const (
 	largeService     = 200
 	delayPerInstance = 50 * time.Microsecond
+
+	// pacedBatchDelay applies while many open slots wait for their turn. They stay in the scope.
+	pacedBatchDelay = time.Second
 )
 
 func (sv *Service) scopeSize() int {
@@ -247,6 +250,9 @@ func (sv *Service) scopeSize() int {
 }
 
 func (sv *Service) batchDelay() time.Duration {
+	if len(sv.open) >= largeService && sv.awaitsTurn() {
+		return pacedBatchDelay
+	}
 	if size := sv.scopeSize(); size >= largeService {
 		return time.Duration(size) * delayPerInstance
 	}

@@ -32,8 +32,9 @@ type shortlist struct {
 	agents []string // nil for all
 	// limit is the number of instances at which a node gets no more, or 0. Without it, all instances would start on
 	// the first offers that arrive, which another service may have requested.
-	limit   int
-	limited bool // the limit has left an offer unused
+	limit     int
+	limited   bool // the limit has left an offer unused
+	evenLimit int  // the limit that all nodes on the list can reach; see roundLimitDown
 
 	pending int // the instances that the first round was for, and that have not started yet
 	round   int
@@ -42,6 +43,9 @@ type shortlist struct {
 
 // updateShortlist starts the next round if it is due. isNew tells that the service has just begun to wait.
 func (u updater) updateShortlist(isNew bool) {
+	if l := &u.shortlist; !l.ends.IsZero() && u.lastPaced.Equal(u.now) { // some nodes have not had their turn yet
+		l.ends = u.now.Add(firstRound << l.round)
+	}
 	before := u.shortlist
 	left := before.ends.Sub(u.now) // longer than the round if the clock was set back
 	switch {
@@ -113,10 +117,15 @@ func (u updater) newShortlist(round, pending int) shortlist {
 		return shortlist{round: limitedRounds, pending: pending}
 	}
 
+	fewest, total := r.InstancesOn(best[0].Agent), needed
 	for _, n := range best {
-		l.limit = max(l.limit, r.InstancesOn(n.Agent))
+		here := r.InstancesOn(n.Agent)
+		l.limit = max(l.limit, here)
+		fewest = min(fewest, here)
+		total += here
 	}
 	l.limit += ((needed + len(best) - 1) / len(best)) << round
+	l.evenLimit = max(total/len(best), fewest+1) + max(round-1, 0) // later rounds assume that some nodes are full
 	if round < namedRounds && len(best) <= len(u.agentTable.ByID)/2 {
 		for _, n := range best {
 			l.agents = append(l.agents, n.Agent)
@@ -193,4 +202,11 @@ func (l *shortlist) exceedsLimit(r *placement.Request, agent string) bool {
 	exceeds := l.limit > 0 && r.InstancesOn(agent) >= l.limit
 	l.limited = l.limited || exceeds
 	return exceeds
+}
+
+// roundLimitDown must be called if a service gets the offers in portions. Otherwise the first nodes would take the
+// instances of the last ones. The next round places the remainder.
+func (l *shortlist) roundLimitDown() {
+	l.limited = l.limited || l.limit > l.evenLimit
+	l.limit = l.evenLimit
 }

@@ -20,7 +20,6 @@ type state struct {
 	events      []Event
 	watches     []*DefinitionWatch
 	lastSettled time.Time
-	lastPaced   time.Time // when global services last waited for earlier launches; see placeOffers
 	tookOver    time.Time // when this scheduler took over running instances, if it did
 
 	formerNodes map[string]map[string]int // by service and agent ID; see recordFormerNodes
@@ -154,6 +153,7 @@ type convergence struct {
 	neverHealthy  bool            // see updateNeverHealthy
 
 	shortlist shortlist
+	lastPaced time.Time // when the service last waited for earlier launches; see recordPacing
 
 	since    time.Time                    // when the service began to wait for offers
 	wants    map[driver.Want]bool         // the offers that the service is waiting for

@@ -191,7 +191,7 @@ func (sv *Service) findEndlessWait(now time.Time, instances []*Instance, obstacl
 
 // idleSince returns when the open trial last made progress, as far as this leader knows.
 func (sv *Service) idleSince() time.Time {
-	return slices.MaxFunc([]time.Time{sv.trial.progressed, sv.tookOver, sv.since}, time.Time.Compare)
+	return slices.MaxFunc([]time.Time{sv.trial.progressed, sv.tookOver, sv.offeredSince()}, time.Time.Compare)
 }
 
 // awaitsOnlyOffers reports whether an open trial waits for offers, and no instance that is starting or stopping could

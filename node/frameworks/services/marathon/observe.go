@@ -58,7 +58,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	if a.Verdict.Failed() && len(a.Exited) == 0 { // a problem has a separate field for the remedy
 		s.Why = a.explain("the deployment has failed: " + a.explainedVerdict(machines, nil).Cause)
 	}
-	if a.Waiting {
+	if a.Waiting && !a.Paced {
 		s.WaitingSince = a.Since
 	}
 	// A global service also deploys while some of its nodes make it degraded.

@@ -308,7 +308,6 @@ func whyWaiting(s services.Summary, machines []placement.Machine, holders placem
 // whyUnplaced explains why no offer is accepted. The text does not depend on the order of the offers, because commands
 // print it again whenever it changes.
 func whyUnplaced(s services.Summary, machines []placement.Machine, holders placement.Holders) (WaitReason, string) {
-	all := placement.Explain(s.App, s.ImageSupport, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	lasting := s.QuotaShortage // on a busy cluster, the offers hide the causes that free nodes would not remove
 	if s.Obstacle != nil {
 		lasting = s.Obstacle.Cause
@@ -316,7 +315,11 @@ func whyUnplaced(s services.Summary, machines []placement.Machine, holders place
 	if no := s.Refusals[storage.UnknownAgent]; no.Host == storage.UnknownAgent { // it concerns no node
 		lasting = cmp.Or(lasting, no.Text)
 	}
+	if s.Paced {
+		return WaitNoOffers, cmp.Or(lasting, "waiting for the earlier launches of a large rollout")
+	}
 
+	all := placement.Explain(s.App, s.ImageSupport, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	switch {
 	case len(all) == 0:
 		const noOffers = "no offers received yet: waiting for a node with free resources"
