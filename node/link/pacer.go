@@ -11,7 +11,9 @@ import (
 )
 
 const (
-	pacerBurst = 200 // writes that are not delayed; covers the messages of an ordinary request
+	// The number of writes that are not delayed.
+	pacerBurst  = 200 // covers the leader's messages for an ordinary request
+	uplinkBurst = 5   // covers the restart of one task
 
 	viewWriteInterval  = 20 * time.Millisecond
 	agentWriteInterval = 50 * time.Millisecond
@@ -21,27 +23,38 @@ const (
 // Pacer batches the writes of busy links. Each message would otherwise cost both sides a system call and several
 // wake-ups. After a burst of writes, the links that have messages write together, once per interval.
 type Pacer struct {
-	minLinks int32 // fewer links are not paced
-	links    atomic.Int32
+	isActive func() bool
+	links    atomic.Int32 // open calls of ServePaced
 
 	mu      sync.Mutex
 	limiter *rate.Limiter
 	waiting []chan struct{} // not empty while a call of wakeWaiting is scheduled
 }
 
-// NewAgentPacer returns a Pacer for the links of all agents.
+func newPacer(interval time.Duration, burst int, isActive func() bool) *Pacer {
+	return &Pacer{isActive: isActive, limiter: rate.NewLimiter(rate.Every(interval), burst)}
+}
+
+// NewAgentPacer returns a Pacer for the leader's links to all agents.
 func NewAgentPacer() *Pacer {
-	return &Pacer{minLinks: minPacedAgents, limiter: rate.NewLimiter(rate.Every(agentWriteInterval), pacerBurst)}
+	p := newPacer(agentWriteInterval, pacerBurst, nil)
+	p.isActive = func() bool { return p.links.Load() >= minPacedAgents }
+	return p
+}
+
+// newUplinkPacer returns a Pacer for an agent's link to the leader.
+func newUplinkPacer(locator LeaderLocator) *Pacer {
+	return newPacer(agentWriteInterval, uplinkBurst, func() bool { return locator.Followers() >= minPacedAgents })
 }
 
 // newViewPacer returns a Pacer for one view link.
 func newViewPacer() *Pacer {
-	return &Pacer{limiter: rate.NewLimiter(rate.Every(viewWriteInterval), pacerBurst)}
+	return newPacer(viewWriteInterval, pacerBurst, func() bool { return true })
 }
 
 // wake signals a link's writer, immediately or at the end of the interval.
 func (p *Pacer) wake(writer chan struct{}) {
-	if p.links.Load() < p.minLinks {
+	if !p.isActive() {
 		backoff.Wake(writer)
 		return
 	}

@@ -66,3 +66,46 @@ func TestOnlyABusyLargeClusterBatchesWritesToAgents(t *testing.T) {
 		})
 	}
 }
+
+// writeCounter counts the writes of an uplink.
+type writeCounter struct {
+	Stream
+	writes *atomic.Int32
+}
+
+func (s writeCounter) Write(p []byte) (int, error) {
+	s.writes.Add(1)
+	return s.Stream.Write(p)
+}
+
+func TestOnlyABusyAgentOfALargeClusterBatchesItsWrites(t *testing.T) {
+	for _, c := range []struct{ nodes, messages, writes int }{
+		{nodes: minPacedAgents - 1, messages: 30, writes: 30},
+		{nodes: minPacedAgents, messages: uplinkBurst, writes: uplinkBurst},
+		{nodes: minPacedAgents, messages: 30, writes: uplinkBurst + 1},
+	} {
+		bubble(t, func(t *testing.T, w *world) {
+			synctest.Wait()
+			var writes atomic.Int32
+			w.peers["a"], w.compass.size = &port{term: 1}, c.nodes
+			w.uplink.dial = func(ctx context.Context, peer, protocol string) (Stream, error) {
+				s, err := w.dial(ctx, peer, protocol)
+				return writeCounter{s, &writes}, err
+			}
+			w.compass.point("a", 1)
+			w.wantLink(1)
+			writes.Store(0)
+
+			for range c.messages {
+				if err := w.uplink.Send(upward("x")); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Sleep(time.Millisecond)
+			}
+			synctest.Sleep(agentWriteInterval)
+			if got := len(w.peers["a"].got); got != c.messages || int(writes.Load()) != c.writes {
+				t.Errorf("%+v: %d messages arrived in %d writes", c, got, writes.Load())
+			}
+		})
+	}
+}

@@ -236,6 +236,9 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 		return err
 	}
 	up := &sender[Out]{q: newQueue[Out](queueSize), abort: l.abort}
+	if updates, isAgent := any(up.q).(*queue[*protocol.AgentToMaster]); isAgent {
+		updates.setPacer(newUplinkPacer(l.locator))
+	}
 	l.notifyConnected(up)
 	err = duplex(ctx, f, *up, l.user.Receive)
 	l.notifyDisconnected(up)
