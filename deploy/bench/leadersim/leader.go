@@ -99,6 +99,7 @@ func (l *leader) accept(a *agent) {
 // input steps the master and performs its effects.
 func (l *leader) input(in offers.Input) {
 	var effects []offers.Effect
+	var followed []*protocol.ViewEvent // as a follower of the view receives them
 	now := l.now
 	if _, tick := in.(offers.Tick); tick {
 		now = now.Add(-l.cpu.inputLag())
@@ -107,10 +108,14 @@ func (l *leader) input(in offers.Input) {
 		effects = l.master.Step(now, in)
 		for _, e := range effects {
 			if p, ok := e.(offers.Publish); ok {
+				followed = append(followed, l.view.Compact(p.Event))
 				l.view.Apply(p.Event)
 			}
 		}
 	})
+	for _, e := range followed {
+		l.cost.SentBytes += proto.Size(e)
+	}
 	for _, e := range effects {
 		l.perform(e)
 	}
@@ -145,7 +150,6 @@ func (l *leader) perform(e offers.Effect) {
 		}
 		l.schedule(commitLatency, func() { l.commit(e.Op) })
 	case offers.Publish:
-		l.cost.SentBytes += proto.Size(e.Event)
 		l.network.observe(func(b *network.Builder) { b.ObserveEvent(e.Event) })
 	case offers.Disconnect:
 		if a := l.links[e.Link]; a == nil || !l.hasBudget() {
