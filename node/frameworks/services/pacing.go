@@ -150,9 +150,6 @@ func (s *Scheduler) placeOffers(now time.Time) {
 		return
 	}
 
-	for _, sv := range paced {
-		sv.shortlist.roundLimitDown()
-	}
 	offers := q.list
 	if portion == nil {
 		*q = offerQueue{}

@@ -20,11 +20,15 @@ type rolloutWorld struct {
 	revived     map[string]bool // by host
 	outstanding int             // offers that have been neither accepted nor declined
 	unconfirmed []*mesos.TaskInfo
+	portion     int // the most offers that the leader sends at once
 }
 
-// newRolloutWorld creates global and replicated services, and ticks until they have used or declined the first offers.
-func newRolloutWorld(t *testing.T, global, replicated, instances int) *rolloutWorld {
-	w := &rolloutWorld{world: newLargeWorld(t), revived: map[string]bool{}}
+func newRolloutWorld(t *testing.T, portion int) *rolloutWorld {
+	return &rolloutWorld{world: newLargeWorld(t), revived: map[string]bool{}, portion: portion}
+}
+
+// deploy creates global and replicated services, and ticks until they have used or declined the first offers.
+func (w *rolloutWorld) deploy(global, replicated, instances int) {
 	var all []string
 	for n := range global {
 		all = append(all, fmt.Sprintf(`{"id":"/g%d","cmd":"x","cpus":0.01,"mem":1,"mode":"global"}`, n))
@@ -34,19 +38,21 @@ func newRolloutWorld(t *testing.T, global, replicated, instances int) *rolloutWo
 	}
 	w.do("run :: " + strings.Join(all, " ;; "))
 	w.pass(10 * time.Millisecond)
-	return w
 }
 
 // pass lets time pass, in which the leader sends the requested offers.
 func (w *rolloutWorld) pass(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(min(d/10, 100*time.Millisecond)) {
 		if hosts := slices.Sorted(maps.Keys(w.revived)); len(hosts) > 0 {
+			hosts = hosts[:min(len(hosts), w.portion)]
 			offers := w.offered([]string{"offer", strings.Join(hosts, ","), roomyOffer})
 			w.s.Handle(w.now, &scheduler.Event{
 				Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers},
 			})
 			w.outstanding += len(offers)
-			clear(w.revived)
+			for _, host := range hosts {
+				delete(w.revived, host)
+			}
 		}
 		w.s.Tick(w.now)
 		w.takeCalls()
@@ -92,7 +98,8 @@ func (w *rolloutWorld) report(task *mesos.TaskInfo, state mesos.TaskState) {
 
 func TestLargeRolloutHoldsNoOffersWhileItWaits(t *testing.T) {
 	for _, global := range []int{0, 25} {
-		w := newRolloutWorld(t, global, 25-global, rolloutNodes)
+		w := newRolloutWorld(t, rolloutNodes)
+		w.deploy(global, 25-global, rolloutNodes)
 		if len(w.unconfirmed) != maxPendingLaunches || w.outstanding > 0 {
 			t.Fatalf("%d global services: %d launches are pending and %d offers are held, want %d and none",
 				global, len(w.unconfirmed), w.outstanding, maxPendingLaunches)
@@ -117,29 +124,52 @@ func TestLargeRolloutHoldsNoOffersWhileItWaits(t *testing.T) {
 }
 
 func TestSlowRolloutFinishesAndSpreadsItsReplicas(t *testing.T) {
-	for instances, most := range map[int]int{rolloutNodes: 1, rolloutNodes + 10: 2} {
-		w := newRolloutWorld(t, 20, 20, instances)
+	for name, c := range map[string]struct{ services, instances, portion int }{
+		"slow nodes":            {20, rolloutNodes, rolloutNodes},
+		"slow nodes, remainder": {20, rolloutNodes + 30, rolloutNodes},
+		"slow offers":           {2, rolloutNodes + 30, 1},
+	} {
+		w := newRolloutWorld(t, c.portion)
+		w.deploy(c.services, c.services, c.instances)
 		for began := w.now; len(w.s.deployments) > 0; w.pass(time.Second) {
 			if w.now.Sub(began) > time.Minute {
-				t.Fatalf("the rollout has stalled after %d launches", len(w.s.tasks))
+				t.Fatalf("%s: the rollout has stalled after %d launches", name, len(w.s.tasks))
 			}
-			if len(w.unconfirmed) > maxPendingLaunches+maxLaunchesPerTick+40*maxUnpacedStarts {
-				t.Fatalf("%d launches are pending", len(w.unconfirmed))
+			if len(w.unconfirmed) > maxPendingLaunches+maxLaunchesPerTick+2*c.services*maxUnpacedStarts {
+				t.Fatalf("%s: %d launches are pending", name, len(w.unconfirmed))
 			}
 			w.confirm(200)
 		}
 
+		share := (c.instances + rolloutNodes - 1) / rolloutNodes
 		for id, sv := range w.s.services {
 			counts := slices.Collect(maps.Values(countByAgent(sv.sortedInstances())))
-			if len(counts) != rolloutNodes || slices.Max(counts) > most {
-				t.Errorf("%s runs on %d nodes, with up to %d instances on one", id, len(counts), slices.Max(counts))
+			if len(counts) != rolloutNodes || slices.Max(counts) > share {
+				t.Errorf("%s: %s runs on %d nodes, with up to %d on one", name, id, len(counts), slices.Max(counts))
 			}
 		}
 		if w.offers > 5*rolloutNodes {
-			t.Errorf("the rollout has needed %d offers", w.offers)
+			t.Errorf("%s: the rollout has needed %d offers", name, w.offers)
 		}
 		if w.s.isPacing() || len(w.s.demand.Roles()) > 0 {
-			t.Error("the scheduler still requests offers")
+			t.Errorf("%s: the scheduler still requests offers", name)
 		}
+	}
+}
+
+func TestCrashedInstanceRestartsDuringLargeRollout(t *testing.T) {
+	w := newRolloutWorld(t, rolloutNodes)
+	w.do(`run :: {"id":"/other","cmd":"x","constraints":[["hostname","IS","n99"]]}`)
+	w.pass(10 * time.Millisecond)
+	task := w.unconfirmed[0]
+	w.confirm(1)
+	w.deploy(20, 20, rolloutNodes)
+	w.pass(10 * time.Second)
+
+	w.report(task, mesos.TaskState_TASK_FAILED)
+	w.revived["n99"] = true // the task's resources are free
+	w.pass(2 * time.Second)
+	if got := w.unconfirmed[maxPendingLaunches:]; len(got) != 1 || got[0].GetName() != "other" {
+		t.Errorf("%d tasks were launched after the crash, want only its replacement", len(got))
 	}
 }

@@ -358,7 +358,7 @@ func (p placer) nextLaunch(a *definition.App, index int, previous *Instance) *pl
 func (p placer) addInstance(
 	a *definition.App, index int, previous *Instance, o *placement.Offer, launch *placement.Instance,
 ) {
-	p.shortlist.pending--
+	p.shortlist.recordLaunch(p.now)
 	p.recoverer.acceptImages(p.Service, index)
 	if previous != nil && !previous.Resident() { // the catalog replaces one that has volumes
 		p.deleteInstance(previous)

@@ -25,6 +25,8 @@ const (
 	listGrowth = 16
 	// limitedRounds is the number of rounds that limit the instances on a node.
 	limitedRounds = 4
+	// maxTransitWait limits how long a round waits for the offers that earlier launches may be holding.
+	maxTransitWait = 10 * time.Second
 )
 
 // shortlist holds the nodes whose offers a waiting service requests. The zero value requests all, without a limit.
@@ -32,20 +34,20 @@ type shortlist struct {
 	agents []string // nil for all
 	// limit is the number of instances at which a node gets no more, or 0. Without it, all instances would start on
 	// the first offers that arrive, which another service may have requested.
-	limit     int
-	limited   bool // the limit has left an offer unused
-	evenLimit int  // the limit that all nodes on the list can reach; see roundLimitDown
+	limit   int
+	limited bool // the limit has left an offer unused
+	// isRollout is set once the service has needed many nodes, until it stops waiting.
+	isRollout bool
 
-	pending int // the instances that the first round was for, and that have not started yet
-	round   int
-	ends    time.Time // of the round; zero after the last one
+	pending    int // the instances that the first round was for, and that have not started yet
+	round      int
+	ends       time.Time // of the round; zero after the last one
+	progressed time.Time // when the round began, or last started an instance
 }
 
 // updateShortlist starts the next round if it is due. isNew tells that the service has just begun to wait.
 func (u updater) updateShortlist(isNew bool) {
-	if l := &u.shortlist; !l.ends.IsZero() && u.lastPaced.Equal(u.now) { // some nodes have not had their turn yet
-		l.ends = u.now.Add(firstRound << l.round)
-	}
+	u.extendRound()
 	before := u.shortlist
 	left := before.ends.Sub(u.now) // longer than the round if the clock was set back
 	switch {
@@ -73,6 +75,22 @@ func (u updater) updateShortlist(isNew bool) {
 	}
 }
 
+// extendRound keeps the limit of a large rollout while more offers are to be expected. The next round would let the
+// nodes whose offers come first take the instances of the others.
+func (u updater) extendRound() {
+	l := &u.shortlist
+	if l.ends.IsZero() || !l.isRollout || l.progressed.After(u.now) {
+		return
+	}
+
+	inTransit := u.driver.PendingLaunches() > maxUnpacedStarts && u.now.Sub(l.progressed) < maxTransitWait
+	if inTransit || u.awaitsTurn() {
+		l.ends = u.now.Add(firstRound << l.round)
+	} else if end := l.progressed.Add(firstRound << l.round); end.After(l.ends) {
+		l.ends = end
+	}
+}
+
 // mayUseShortlist is false if a service waits for particular nodes in ways that a ranking does not predict.
 func (u updater) mayUseShortlist() bool {
 	a := u.Active
@@ -83,7 +101,7 @@ func (u updater) mayUseShortlist() bool {
 }
 
 func (u updater) newShortlist(round, pending int) shortlist {
-	l := shortlist{round: round, pending: pending}
+	l := shortlist{round: round, pending: pending, progressed: u.now}
 	if round >= limitedRounds {
 		return l
 	}
@@ -117,15 +135,8 @@ func (u updater) newShortlist(round, pending int) shortlist {
 		return shortlist{round: limitedRounds, pending: pending}
 	}
 
-	fewest, total := r.InstancesOn(best[0].Agent), needed
-	for _, n := range best {
-		here := r.InstancesOn(n.Agent)
-		l.limit = max(l.limit, here)
-		fewest = min(fewest, here)
-		total += here
-	}
-	l.limit += ((needed + len(best) - 1) / len(best)) << round
-	l.evenLimit = max(total/len(best), fewest+1) + max(round-1, 0) // later rounds assume that some nodes are full
+	l.isRollout = u.shortlist.isRollout || needed > maxUnpacedStarts
+	l.setLimit(r, best, needed)
 	if round < namedRounds && len(best) <= len(u.agentTable.ByID)/2 {
 		for _, n := range best {
 			l.agents = append(l.agents, n.Agent)
@@ -133,6 +144,37 @@ func (u updater) newShortlist(round, pending int) shortlist {
 		l.agents = append(l.agents, u.unseenAgents()...)
 	}
 	return l
+}
+
+// setLimit divides the needed instances among the best nodes.
+func (l *shortlist) setLimit(r *placement.Request, best []*placement.Node, needed int) {
+	counts, total := make([]int, len(best)), needed
+	for n, node := range best {
+		counts[n] = r.InstancesOn(node.Agent)
+		total += counts[n]
+	}
+	if !l.isRollout || l.round >= namedRounds {
+		l.limit = slices.Max(counts) + ((needed+len(best)-1)/len(best))<<l.round
+		return
+	}
+
+	// A large rollout gets its offers in portions, so its limit is one that all nodes reach. A new list for the
+	// remainder follows as soon as they have.
+	l.limit = max(total/len(best), slices.Min(counts)+1)
+	room := 0
+	for _, count := range counts {
+		room += max(l.limit-count, 0)
+	}
+	if room < needed {
+		l.pending = min(l.pending, room)
+		l.limited = true
+	}
+}
+
+// recordLaunch must be called for each instance that starts.
+func (l *shortlist) recordLaunch(now time.Time) {
+	l.pending--
+	l.progressed = now
 }
 
 // refreshOccupiedNodes updates the cached labels of the nodes that run the service. Constraints count those labels,
@@ -202,11 +244,4 @@ func (l *shortlist) exceedsLimit(r *placement.Request, agent string) bool {
 	exceeds := l.limit > 0 && r.InstancesOn(agent) >= l.limit
 	l.limited = l.limited || exceeds
 	return exceeds
-}
-
-// roundLimitDown must be called if a service gets the offers in portions. Otherwise the first nodes would take the
-// instances of the last ones. The next round places the remainder.
-func (l *shortlist) roundLimitDown() {
-	l.limited = l.limited || l.limit > l.evenLimit
-	l.limit = l.evenLimit
 }
