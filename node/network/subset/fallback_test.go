@@ -174,6 +174,35 @@ func TestUpdateThatShrinksTheFallbackCannotWait(t *testing.T) {
 	}
 }
 
+func TestOwnTaskConcernsANodeOnlyIfItNeedsFurtherEntries(t *testing.T) {
+	const self, neighbor = 150, 151
+	for i, test := range []struct {
+		id     string
+		other  int // a node that already runs the service
+		change func(*netmap.Service)
+		want   bool
+	}{
+		{"/shop/second", neighbor, func(*netmap.Service) {}, false},
+		{"/shop/second", 199, func(*netmap.Service) {}, true},
+		{"/other/second", neighbor, func(*netmap.Service) {}, true},
+		{"/shop/second", neighbor, func(s *netmap.Service) { s.Allowed = true }, true},
+		{"/shop/second", neighbor, func(s *netmap.Service) { s.Routes = []netmap.Route{{Port: 80}} }, true},
+		{"/shop/second", neighbor, func(s *netmap.Service) { s.Compose = &netmap.Compose{Group: "/shop"} }, true},
+	} {
+		build := func(nodes ...int) *netmap.Map {
+			m := newMap(200, 1)
+			addService(m, "/shop/first", rand.Perm(200)...)
+			test.change(addService(m, test.id, nodes...))
+			return m
+		}
+		m, next := build(append(rand.Perm(100), test.other)...), build(append(rand.Perm(100), test.other, self)...)
+		changed := indexOf(t, m).Apply(replica.Compare(m, next), tableOf(t, next), voters)
+		if got := changed.HasNode(nodeID(self)); got != test.want {
+			t.Errorf("case %d: the task concerns its node: %v, want %v", i, got, test.want)
+		}
+	}
+}
+
 func TestHasNodeDoesNotAllocate(t *testing.T) {
 	changed, id := ChangedTopics{1: true}, nodeID(1)
 	if allocations := testing.AllocsPerRun(10, func() { changed.HasNode(id) }); allocations > 0 {

@@ -33,6 +33,8 @@ const (
 	siteLayout                // the number of cells of the site
 	siteNodes                 // a cell's nodes; in the site's only cell, also the large services and the other tasks
 	nodeTasks                 // a node ID: its tasks
+	localNeeds                // a node ID: see countLocalNeed
+	firstAtSite               // a node ID: has no list, and changes when a task of the node brings its service to the site
 	allTasks                  // a workload: its tasks
 	hostPortTasks             // a workload: its tasks that accept connections to their machine's address at the site
 	siteTasks                 // a large workload: its tasks at the site
@@ -101,6 +103,7 @@ type Index struct {
 	tlds        sets.Counts[string] // see countTLDs
 	tasks       map[string]*task    // by the key of the entry
 	tasksByNode sets.Multi[netmap.NodeID, *task]
+	localNeeds  sets.Counts[localNeed]
 	pools       map[poolClass]*pool
 
 	idleSelectors chan *selector
@@ -113,6 +116,7 @@ type pendingUpdate struct {
 	staleWorkloads sets.Set[*workload]
 	staleTasks     sets.Set[*task]
 	stalePools     sets.Set[*pool]
+	firstAtSite    []netmap.NodeID
 }
 
 var seed = maphash.MakeSeed()
@@ -126,7 +130,8 @@ func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Inde
 		counts:    nodeCounts{sites: sets.Counts[string]{}, hostDomains: sets.Counts[string]{}, hostLabels: sets.Counts[int]{}},
 		workloads: map[workloadID]*workload{}, tlds: sets.Counts[string]{}, tasks: map[string]*task{},
 		tasksByNode: sets.Multi[netmap.NodeID, *task]{}, pools: map[poolClass]*pool{},
-		domainNames: sets.Counts[string]{}, idleSelectors: make(chan *selector, runtime.NumCPU()),
+		domainNames: sets.Counts[string]{}, localNeeds: sets.Counts[localNeed]{},
+		idleSelectors: make(chan *selector, runtime.NumCPU()),
 	}
 	x.Apply(replica.Compare(&netmap.Map{}, m), table, voters)
 	return x
@@ -137,11 +142,15 @@ func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Inde
 // that is in use and moves to another topic is urgent, because its readers have to subscribe to that topic.
 type ChangedTopics map[Topic]bool
 
-// HasNode reports whether a node or its tasks have changed.
+// HasNode reports whether a node has changed, or the entries that it needs for its tasks.
 func (c ChangedTopics) HasNode(id netmap.NodeID) bool {
-	_, node := c[nodeTopic(id).topic()]
-	_, tasks := c[topicKey{kind: nodeTasks, of: string(id)}.topic()]
-	return node || tasks
+	keys := [...]topicKey{nodeTopic(id), {kind: localNeeds, of: string(id)}, {kind: firstAtSite, of: string(id)}}
+	for _, k := range keys {
+		if _, changed := c[k.topic()]; changed {
+			return true
+		}
+	}
+	return false
 }
 
 // Apply updates the index to the next version of the map, whose entries are in table.
@@ -178,6 +187,9 @@ func (x *Index) Apply(d replica.Delta, table *replica.Table, voters []netmap.Nod
 		if l.digest == 0 {
 			delete(x.lists, l.topic)
 		}
+	}
+	for _, id := range x.firstAtSite {
+		changed[topicKey{kind: firstAtSite, of: string(id)}.topic()] = false
 	}
 	return changed
 }

@@ -21,6 +21,7 @@ type task struct {
 	host   *node // nil outside the cluster network
 	site   *list // the site that lists the workload because of this task; serviceAtSite is then the last of lists
 	digest uint64
+	need   uint64 // see countLocalNeed; zero without a host
 	lists  []*list
 	pools  []*pool
 }
@@ -99,10 +100,17 @@ func (x *Index) listTask(t *task) {
 	}
 	listIn(topicKey{kind: nodeTasks, of: string(t.Node)})
 	site := t.host.Site
+	t.need = t.digest
+	if x.siteCells[site] == 0 && t.needsOnlyNames() {
+		t.need = hash(parentDomain(w.name))
+	}
+	x.countLocalNeed(t, 1)
+
 	if x.siteCells[site] == 0 && w.large && !w.isJob {
 		listIn(topicKey{kind: serviceAtSite, of: w.name, site: site})
 		t.site = x.editMembers(topicKey{kind: siteNodes, site: site})
 		if t.site.workloads.Add(w) {
+			x.firstAtSite = append(x.firstAtSite, t.Node)
 			t.site.digest += hash(w.workloadID)
 			t.site.urgent = t.site.urgent || w.isUrgent() // the site's nodes do not read serviceAtSite yet
 		}
@@ -129,11 +137,38 @@ func (x *Index) unlistTask(t *task) {
 		t.site.digest -= hash(t.workload.workloadID)
 	}
 	t.site = nil
+	if t.need != 0 {
+		x.countLocalNeed(t, -1)
+		t.need = 0
+	}
 	for _, p := range t.pools {
 		x.removeFromPool(p, t)
 		x.stalePools.Add(p)
 	}
 	t.lists, t.pools = nil, nil
+}
+
+// needsOnlyNames reports whether addLocalTasks adds nothing for a task but itself and the names of its groups.
+func (t *task) needsOnlyNames() bool {
+	w := t.workload
+	if !w.large || w.isUrgent() || t.isNodeLocal {
+		return false
+	}
+	return w.Compose == nil && len(w.Published) == 0 && len(w.Routes) == 0
+}
+
+// localNeed identifies something that a node's selection has for one or more of its tasks.
+type localNeed struct {
+	node netmap.NodeID
+	need uint64
+}
+
+// countLocalNeed maintains the topic for ChangedTopics.HasNode. The tasks of global services mostly have the same need,
+// so only the first of them changes it.
+func (x *Index) countLocalNeed(t *task, change int) {
+	if x.localNeeds.Add(localNeed{t.Node, t.need}, change) {
+		x.editMembers(topicKey{kind: localNeeds, of: string(t.Node)}).digest ^= t.need
+	}
 }
 
 func (l *list) addTask(t *task) {
