@@ -34,7 +34,9 @@ func (t *trie) orEmpty() trie {
 	return *t
 }
 
-func (t *trie) get[K string | []byte](key K, path uint64, depth int) *Entry {
+func (t *trie) get(key string, path uint64, depth int) *Entry { return findEntry(t, key, path, depth) }
+
+func findEntry[K string | []byte](t *trie, key K, path uint64, depth int) *Entry {
 	for ; t != nil && t.children != nil; depth++ {
 		t = t.children[childAt(path, depth)]
 	}

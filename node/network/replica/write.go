@@ -21,12 +21,17 @@ func (t *Table) WriteMap(to io.Writer, m *netmap.Map) error {
 		*netmap.Map
 		Nodes    struct{} `json:"nodes,omitzero"`
 		Services struct{} `json:"services,omitzero"`
+		Scope    struct{} `json:"scope,omitzero"`
 	}{Map: m})
 	if err != nil {
 		return err
 	}
 	w := mapWriter{table: t, to: to, buffer: make([]byte, 0, 2*writeChunk)}
 	w.appendOpen(rest)
+	if m.Scope != nil {
+		w.append(`,"scope":`)
+		w.appendValue(m.Scope, w.lookUp(scopeKey))
+	}
 
 	w.append(`,"nodes":{`)
 	for id, n := range m.Nodes {
@@ -75,7 +80,7 @@ func (w *mapWriter) lookUp(parts ...string) []byte {
 	for _, part := range parts {
 		w.key = append(w.key, part...)
 	}
-	e := w.table.buckets[bucketOf(w.key)].get(w.key, maphash.Bytes(pathSeed, w.key), 0)
+	e := findEntry(w.table.buckets[bucketOf(w.key)], w.key, maphash.Bytes(pathSeed, w.key), 0)
 	if e == nil {
 		return nil
 	}

@@ -34,7 +34,7 @@ const (
 	siteNodes                 // a cell's nodes; in the site's only cell, also the large services and the other tasks
 	nodeTasks                 // a node ID: its tasks
 	localNeeds                // a node ID: see countLocalNeed
-	firstAtSite               // a node ID: has no list, and changes when a task of the node brings its service to the site
+	firstAtSite               // a node ID: no list; changes when its task brings a service to the site
 	allTasks                  // a workload: its tasks
 	hostPortTasks             // a workload: its tasks that accept connections to their machine's address at the site
 	siteTasks                 // a large workload: its tasks at the site

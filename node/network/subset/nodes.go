@@ -106,6 +106,9 @@ func cellsFor(nodes int) uint32 {
 	return cells
 }
 
+// slotOf returns a number whose remainder is a node's cell, for any result of cellsFor.
+func slotOf(id netmap.NodeID) uint32 { return id.Cell(1 << 31) }
+
 // splitSites splits the large sites that have a voter. Any other site could fetch nothing while its uplink is down.
 // If the number of a site's cells changes, its nodes are added to stale.
 func (x *Index) splitSites(stale *sets.Set[netmap.NodeID]) {

@@ -116,13 +116,13 @@ func (x *Index) removeFromPool(p *pool, t *task) {
 }
 
 func (x *Index) addToCell(p *pool, t *task) {
-	cell := t.Node.Cell(p.cells)
+	cell := t.slot % p.cells
 	p.editedCells.Add(cell)
 	x.editMembers(p.cellTopic(cell)).addTask(t)
 	if !p.hasSubcells() {
 		return
 	}
-	x.editMembers(p.subcellTopic(t.Node.Cell(p.cells * subcells))).addTask(t)
+	x.editMembers(p.subcellTopic(t.slot % (p.cells * subcells))).addTask(t)
 
 	hosts := x.editMembers(p.hostsTopic(cell))
 	hosts.hostsOf.Add(t)
@@ -130,13 +130,13 @@ func (x *Index) addToCell(p *pool, t *task) {
 }
 
 func (x *Index) removeFromCell(p *pool, t *task) {
-	cell := t.Node.Cell(p.cells)
+	cell := t.slot % p.cells
 	p.editedCells.Add(cell)
 	x.editMembers(p.cellTopic(cell)).removeTask(t)
 	if !p.hasSubcells() {
 		return
 	}
-	x.editMembers(p.subcellTopic(t.Node.Cell(p.cells * subcells))).removeTask(t)
+	x.editMembers(p.subcellTopic(t.slot % (p.cells * subcells))).removeTask(t)
 
 	hosts := x.editMembers(p.hostsTopic(cell))
 	hosts.hostsOf.Remove(t)

@@ -29,7 +29,7 @@ func (x *Index) SelectCached(self netmap.NodeID, keys []netmap.Key, cache *Cache
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	s := x.newSelector(self)
-	cell := topicKey{kind: siteNodes, site: s.site, cell: self.Cell(x.siteCells[s.site])}
+	cell := topicKey{kind: siteNodes, site: s.site, cell: s.slot % max(1, x.siteCells[s.site])}
 	if x.get(cell.topic()).nodes.Len() > maxSiteNodes {
 		return Selection{}, false
 	}
@@ -59,7 +59,7 @@ type selector struct {
 	table *replica.Table // the version of the map that the index had
 	self  netmap.NodeID
 	site  string
-	slot  uint32 // the local cell of any pool is slot modulo its number of cells, which is a power of two
+	slot  uint32 // see slotOf
 
 	entrySet
 	scope         netmap.Scope
@@ -80,7 +80,7 @@ type selector struct {
 func (x *Index) newSelector(self netmap.NodeID) *selector {
 	s := x.takeSelector()
 	s.index, s.table = x, x.table
-	s.self, s.slot = self, self.Cell(1<<31)
+	s.self, s.slot = self, slotOf(self)
 	for _, n := range s.read(nodeTopic(self)).nodes.Items() {
 		s.site = n.Site
 	}
@@ -172,7 +172,7 @@ func (s *selector) addPublished() {
 func (s *selector) addSite(cache *Cache) {
 	s.read(topicKey{kind: siteLayout, site: s.site})
 	s.scope.Cells = s.index.siteCells[s.site]
-	cell := s.read(topicKey{kind: siteNodes, site: s.site, cell: s.self.Cell(s.scope.Cells)})
+	cell := s.read(topicKey{kind: siteNodes, site: s.site, cell: s.slot % max(1, s.scope.Cells)})
 	s.addNodes(cell.nodes.Items()...)
 	for _, t := range cell.tasks.Items() {
 		s.addEntry(t.entry) // its node is in the cell, and addService adds its service

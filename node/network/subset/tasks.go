@@ -16,6 +16,7 @@ type task struct {
 	// Copies of the backend's properties, so that a selection reads only this struct.
 	usesHostPorts bool // the task accepts connections to its machine's address
 	isNodeLocal   bool
+	slot          uint32 // see slotOf
 
 	// Set by listTask.
 	host   *node // nil outside the cluster network
@@ -55,6 +56,7 @@ func (x *Index) applyTasks(d replica.Delta) {
 func (x *Index) putTask(t *task) {
 	t.usesHostPorts = !t.Own || slices.ContainsFunc(t.Ports, func(p netmap.Port) bool { return p.Host != 0 })
 	t.isNodeLocal = t.Locality == netmap.NodeLocal
+	t.slot = slotOf(t.Node)
 	x.tasks[t.entry.Key] = t
 	x.tasksByNode.Add(t.Node, t)
 	x.staleTasks.Add(t)
