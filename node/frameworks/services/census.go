@@ -69,6 +69,7 @@ func (sv *Service) censusOf(now time.Time, instances []*Instance) *census {
 		}
 	}
 	c := &census{byIndex: make(map[int]*slot, indexes), slots: make([]*slot, 0, indexes)}
+	slots, members := make([]slot, indexes), make([]*Instance, 0, len(instances)) // two allocations for all
 	extraCanaries := sv.inCanary() && sv.canariesAreExtra()
 	for _, i := range instances {
 		if extraCanaries && !i.Spare && sv.isCanary(i) {
@@ -84,10 +85,12 @@ func (sv *Service) censusOf(now time.Time, instances []*Instance) *census {
 		}
 		sl := c.byIndex[i.Index]
 		if sl == nil {
-			sl = &slot{index: i.Index}
+			sl = &slots[len(c.slots)]
+			sl.index = i.Index
 			c.byIndex[i.Index], c.slots = sl, append(c.slots, sl)
 		}
-		sl.all = append(sl.all, i)
+		members = append(members, i)
+		sl.all = slices.Clip(members[len(members)-len(sl.all)-1:])
 		c.classify(now, sv, sl, i)
 	}
 	for _, sl := range c.slots {

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -88,5 +89,36 @@ func TestReturnedInstanceIsNotReplacedWhileStatusesAreBatched(t *testing.T) {
 	got := w.perform("is web#1 RUNNING", "offer b "+roomyOffer)
 	if launches := strings.Count(got, "launch"); launches != 249 {
 		t.Errorf("%d replacements were launched, want 249", launches)
+	}
+}
+
+func TestConcurrentUpdatesShareTheTimeForReconciling(t *testing.T) {
+	reconciliations := func(services int) (n int) {
+		w := newWorld(t)
+		w.perform(`run :: {"id":"/web","cmd":"x","cpus":0.01,"mem":1,"instances":400}`, "offer a "+roomyOffer)
+		w.finishTransitions()
+		w.perform("wait 1m")
+		for other := range services - 1 { // their updates find no offers
+			w.perform(fmt.Sprintf(`run :: {"id":"/s%d","cmd":"x","cpus":0.01,"mem":1,"instances":400}`, other),
+				"offer a "+roomyOffer, fmt.Sprintf(`change /s%d force :: {"cmd":"y"}`, other))
+		}
+		got := w.perform(`change /web :: {"cmd":"y",` +
+			`"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}}`)
+		if kills := strings.Count(got, "kill"); kills != 400 {
+			t.Fatalf("%d instances were killed, want 400: %.300s", kills, got)
+		}
+
+		sv := w.s.services["/web"]
+		for _, name := range w.namesWhere(func(*Instance) bool { return true })[:100] {
+			last := sv.converged
+			w.perform("is "+name+" KILLED", "wait 25ms")
+			if sv.converged != last {
+				n++
+			}
+		}
+		return n
+	}
+	if one, ten := reconciliations(1), reconciliations(10); ten > one/5 {
+		t.Errorf("a service was reconciled %d times by itself, and %d times among ten updates", one, ten)
 	}
 }

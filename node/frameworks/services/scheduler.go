@@ -186,6 +186,7 @@ func (s *Scheduler) settle(now time.Time) {
 				u.converge()
 				s.quotas.recordUsage(sv)
 				u.narrowScope()
+				u.recordBatchedSlots()
 				u.trackUnsettled()
 				u.markStable()
 				u.concludeTrial()

@@ -235,8 +235,8 @@ const (
 	largeService     = 200
 	delayPerInstance = 50 * time.Microsecond
 
-	// pacedBatchDelay applies while many open slots wait for their turn. They stay in the scope.
-	pacedBatchDelay = time.Second
+	// maxSharedDelay limits how much replicated services with large scopes delay each other; see batchDelay.
+	maxSharedDelay = time.Second
 )
 
 func (sv *Service) scopeSize() int {
@@ -249,14 +249,28 @@ func (sv *Service) scopeSize() int {
 	return max(len(sv.scope.agents), len(sv.scope.backlog.nodes))
 }
 
+// batchDelay returns how long a deferred reconciliation may wait. Replicated services add up their scopes, so that many
+// concurrent updates together take no larger share of the time than one.
 func (sv *Service) batchDelay() time.Duration {
-	if len(sv.open) >= largeService && sv.awaitsTurn() {
-		return pacedBatchDelay
+	size := sv.scopeSize()
+	if size < largeService {
+		return 0
 	}
-	if size := sv.scopeSize(); size >= largeService {
-		return time.Duration(size) * delayPerInstance
+	delay := time.Duration(size) * delayPerInstance
+	if sv.scope.slots != nil {
+		delay = max(delay, min(time.Duration(sv.allBatchedSlots)*delayPerInstance, maxSharedDelay))
 	}
-	return 0
+	return delay
+}
+
+// recordBatchedSlots must be called after narrowScope.
+func (sv *Service) recordBatchedSlots() {
+	sv.allBatchedSlots -= sv.batchedSlots
+	sv.batchedSlots = 0
+	if sv.scope.slots != nil && sv.scopeSize() >= largeService {
+		sv.batchedSlots = sv.scopeSize()
+	}
+	sv.allBatchedSlots += sv.batchedSlots
 }
 
 // convergeSoon schedules a deferred reconciliation. Use it only for changes after which the open slots are still valid.

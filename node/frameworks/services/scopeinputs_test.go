@@ -57,6 +57,9 @@ func TestRestoreClosesASlotThatWaitsInTheBacklog(t *testing.T) {
 	_, err := f.s.Storage().StartMove(f.now, request, []placement.Machine{w.machine(host, roomyOffer)})
 	w.must(err)
 	f.advance(host)
+	if sv.scope.backlog.has("agent-" + host) {
+		t.Error("the node waits in the backlog while its volume is restored")
+	}
 	w.report(storage.Copied)
 	f.s.Tick(f.now)
 	if !sv.isSwitching(0) || sv.starts() > 0 {

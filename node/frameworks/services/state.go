@@ -38,6 +38,7 @@ type state struct {
 	agentTable      *agents.Table
 	agentChanges    int                   // counts the calls of markAgentChanged
 	nextCandidate   int                   // see candidateNodes
+	allBatchedSlots int                   // the sum of Service.batchedSlots
 	occupancies     map[string]*occupancy // by service ID
 	obstacleFinder  placement.ObstacleFinder
 	modes
@@ -119,6 +120,7 @@ type Service struct {
 	placed       instance.Locations[*Instance]
 	placedLayers instance.Locations[*layer]
 	scope        scope
+	batchedSlots int // the size of the last slot scope, if it was large
 	autoscaler   autoscaler
 	rebalancer   rebalancer
 	replicaKey   replicaKey
