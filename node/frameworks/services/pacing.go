@@ -21,7 +21,7 @@ const (
 
 	// maxOfferHold limits how long consecutive Ticks work on one batch of offers.
 	maxOfferHold = time.Second
-	// requestTimeout is how long a rollout waits for the offers that it has requested, before it requests the next ones.
+	// requestTimeout is how long a rollout waits for the requested offers, before it requests the next ones.
 	requestTimeout = 500 * time.Millisecond
 )
 
@@ -169,6 +169,9 @@ func (s *Scheduler) deferOffers(now time.Time, paced pacedServices) {
 			setKey(&d.waiting, w, true)
 			d.turns = append(d.turns, w)
 		}
+	}
+	for _, sv := range paced {
+		sv.shortlist.limited = sv.global == nil // its next round needs the offers of the nodes at the limit
 	}
 	s.recordPacing(now)
 	s.placeByGroup(now, offers, unpacedOnly)
