@@ -154,7 +154,7 @@ var mayImport = map[string][]string{
 	"node/master":              {"offers", "node/link", "node/master/recording"},
 	"node/master/recording":    {"offers"},
 
-	"node/secrets":                 {"node/users/audit", "node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
+	"node/secrets":                 {"node/users/audit", "offers/lib/recent", "node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/migrate":                 {"consensus", "node/secrets/catalog", "node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/host", "p2p/identity"},
 	"node/rewind":                  {"node/link", "node/problems", "consensus", "isolate/lib/backoff", "offers", "p2p/host"},
 	"node/master/agentguard":       {"node/lib/statuslimit", "node/link", "offers"},

@@ -13,7 +13,6 @@ import (
 
 	"muster/offers/mesos"
 	"muster/offers/protocol"
-	"muster/offers/task"
 	"muster/offers/view"
 )
 
@@ -58,15 +57,18 @@ func TestOnlyASustainedSeriesOfViewEventsIsBatched(t *testing.T) {
 // labeledTask returns a task with 10 kB of labels, and the event that adds a status to it.
 func labeledTask() (launch, update *protocol.ViewEvent) {
 	id := &mesos.TaskID{Value: new("t")}
-	staged := &task.Task{Msg: &mesos.Task{
+	staged := &mesos.Task{
 		Name: new("t"), TaskId: id, FrameworkId: &mesos.FrameworkID{Value: new("f")},
 		AgentId: &mesos.AgentID{Value: new("a")}, State: mesos.TaskState_TASK_STAGING.Enum(),
 		Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new(strings.Repeat("k", 10_000))}}},
-	}}
-	launch = view.TaskEvent(staged.Msg, nil, false)
+	}
+	launch = view.TaskEvent(staged, nil, false)
 	s := &mesos.TaskStatus{TaskId: id, State: mesos.TaskState_TASK_RUNNING.Enum()}
-	staged.Update(s, s.GetState())
-	return launch, view.TaskEvent(staged.Msg, s, false)
+	running := &mesos.Task{
+		Name: staged.Name, TaskId: id, FrameworkId: staged.FrameworkId, AgentId: staged.AgentId, Labels: staged.Labels,
+		State: s.State, Statuses: []*mesos.TaskStatus{s},
+	}
+	return launch, view.TaskEvent(running, s, false)
 }
 
 func TestOnlyAFollowerWithAnEqualViewGetsCompactEvents(t *testing.T) {
