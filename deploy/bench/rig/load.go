@@ -96,10 +96,12 @@ func (r *rig) recordProbe(p *probe) {
 	if len(p.durations) == 0 {
 		return
 	}
+	first := p.durations[0] // while the leader admits the services
 	slices.Sort(p.durations)
 	if p.failures == 0 { // a quick failure must not pass for a quick response
 		r.record(p.name+"-slowest", slices.Max(p.durations).Seconds(), "s")
 	}
+	r.record(p.name+"-first", first.Seconds(), "s")
 	r.record(p.name+"-median", p.durations[len(p.durations)/2].Seconds(), "s")
 	r.record(p.name+"-attempts", float64(len(p.durations)), "")
 	r.record(p.name+"-failures", float64(p.failures), "")

@@ -101,8 +101,14 @@ func (n *Needs) describe(p Policy, all []Waiting) (needs []*reportedNeed) {
 	}
 	// Divide the limit, or one group's long queue would keep the others from being reported.
 	left, perQueue := maxNeeds, max(maxNeeds/len(tried), 1)
+	rollouts := map[queue]int{}
 	for i, w := range all {
 		q := queues[i]
+		// Each description visits all nodes, and a few rollouts already fill the queue's backlog.
+		isRollout := w.Backlog >= maxBacklog
+		if isRollout && rollouts[q] == maxNeedsPerQueue {
+			continue
+		}
 		if len(byQueue[q]) == maxNeedsPerQueue || left == 0 || tried[q] == perQueue || !p.lacksOnlyResources(w) {
 			continue
 		}
@@ -110,6 +116,9 @@ func (n *Needs) describe(p Policy, all []Waiting) (needs []*reportedNeed) {
 		n.checks, left, tried[q] = n.checks+len(nodes), left-1, tried[q]+1
 		if need == nil {
 			continue
+		}
+		if isRollout {
+			rollouts[q]++
 		}
 		if at := slices.IndexFunc(byQueue[q], equalTo(need)); at >= 0 {
 			need = byQueue[q][at]

@@ -21,3 +21,20 @@ func TestLongQueueDoesNotHideAnotherQueuesNeed(t *testing.T) {
 		t.Errorf("got %v, want one need for each queue", got)
 	}
 }
+
+func TestManyRolloutsAreDescribedByTheFirstFew(t *testing.T) {
+	p := Policy{Cluster: testCluster{agents: []*registry.Agent{{
+		Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}}, Status: registry.Agent_ADMITTED.Enum(),
+	}}}}
+	rollout := Waiting{Path: "/lab/s", App: &definition.App{Role: "lab", CPUs: 1}, Tasks: 1, Backlog: 2000}
+	single := Waiting{Path: "/lab/big", App: &definition.App{Role: "lab", CPUs: 8}, Tasks: 1, Backlog: 1}
+
+	var n Needs
+	got := n.describe(p, append(slices.Repeat([]Waiting{rollout}, 50), single))
+	if len(got) != 2 || got[0].GetBacklog() != maxBacklog || got[1].GetBacklog() != 1 {
+		t.Errorf("got %v, want a full backlog and the single task", got)
+	}
+	if want := maxNeedsPerQueue + 1; n.checks != want {
+		t.Errorf("compared the node with %d definitions, want %d", n.checks, want)
+	}
+}
