@@ -90,10 +90,15 @@ func (o *outbox) enqueue(c *scheduler.Call) {
 	}
 	o.queued++
 	p.call, p.number, p.lane, p.permits = c, o.queued, lane, min(1+proto.Size(c)/permitSize, maxPermits)
+	// Schedulers place restarts first, so a restart that shares an offer with a rollout does not wait for its turn.
 	workload := ""
+	if len(tasks) > 0 {
+		workload = tasks[0].GetName()
+	}
 	for _, t := range tasks {
 		id := t.GetTaskId().GetValue()
-		workload, p.tasks, o.tasks[id] = t.GetName(), append(p.tasks, id), true
+		p.tasks = append(p.tasks, id)
+		o.tasks[id] = true
 	}
 	for _, id := range c.GetAccept().GetOfferIds() {
 		o.offers[id.GetValue()] = true

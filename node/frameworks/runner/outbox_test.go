@@ -112,6 +112,17 @@ func TestRestartOvertakesRolloutTo5000Nodes(t *testing.T) {
 	})
 }
 
+func TestRestartOnTheOfferOfARolloutDoesNotWaitForIt(t *testing.T) {
+	testOutbox(t, func(t *testing.T, l *fakeLeader) {
+		l.put(rollout(5000))
+		shared := launch("global", "5000", launch("crashed", "5000").Accept.Operations...)
+		l.queue(shared)
+		if l.sentWithin(roundTrip, shared) != 1 {
+			t.Error("the restart waits for the rollout")
+		}
+	})
+}
+
 func TestCallsAreOrderedPerAgent(t *testing.T) {
 	testOutbox(t, func(t *testing.T, l *fakeLeader) {
 		same, other := kill("a"), kill("b")
