@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"muster/isolate/lib/backoff"
 	"muster/isolate/network/cluster"
 	"muster/node/netmap"
 )
@@ -23,6 +24,22 @@ type LocalTask struct {
 	Address netip.Addr      // its own cluster address; set only together with Compose or Group
 }
 
+// isBackendOf reports whether a service, which may be nil, lists the task.
+func (t LocalTask) isBackendOf(s *netmap.Service) bool {
+	return s != nil && slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return b.Task == t.Backend })
+}
+
+// unlistedPorts returns the host ports of the services' tasks that the map does not list yet. Their clients can receive
+// such a backend before its own node does. If a task has access rules, pendingRestrictions covers the same ports.
+func unlistedPorts(m *netmap.Map, tasks []LocalTask) (ports []cluster.Port) {
+	for _, t := range tasks {
+		if !t.Job && !t.isBackendOf(m.Services[netmap.ServiceName(t.Path)]) {
+			ports = append(ports, t.HostPorts...)
+		}
+	}
+	return ports
+}
+
 // IsPending reports whether a task needs rules that the map does not provide yet.
 func IsPending(m *netmap.Map, t LocalTask) bool {
 	return pendingRule(m, t) != nil || pendingNetworks(m, t) != nil
@@ -36,7 +53,7 @@ func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
 	s := m.Services[netmap.ServiceName(t.Path)]
 	isDeclared := s != nil && !t.Job
 	if isDeclared {
-		if slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return b.Task == t.Backend }) {
+		if t.isBackendOf(s) {
 			return nil
 		}
 		if len(s.AllowFrom) > 0 {
@@ -87,13 +104,13 @@ func (c converter) pendingRestrictions() (out []cluster.Restriction) {
 func (u *Updater) Protect(t LocalTask) error {
 	m, _ := u.cfg.Maps.Map()
 	if !IsPending(m, t) && !LimitsEgress(m, t.Path) {
+		if len(t.HostPorts) > 0 && u.Status().PortsOnly {
+			backoff.Wake(u.protected) // see unlistedPorts
+		}
 		return nil
 	}
 	_, err := u.apply(t)
-	select {
-	case u.protected <- struct{}{}:
-	default:
-	}
+	backoff.Wake(u.protected)
 	if errors.Is(err, cluster.ErrStaleRules) || LimitsEgress(m, t.Path) && !u.Status().Address.IsValid() {
 		return err
 	}

@@ -3,6 +3,7 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,6 +75,36 @@ func TestRulesOfTaskThatWasNeverListedAreRemoved(t *testing.T) {
 		tasks.set(nil)
 		if _, spec := f.after(5 * time.Second); len(spec.Restrictions) > 0 {
 			t.Errorf("got %+v, want no restrictions", spec.Restrictions)
+		}
+	})
+}
+
+func TestHostPortsOpenBeforeTheMapListsTheirTask(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, tasks := &fakeNode{status: cluster.Status{PortsOnly: true}}, &signal[[]LocalTask]{}
+		web := service("/web", "10.214.0.1", backend("10.213.1.2", netmap.Ready))
+		f.maps.set(newMap(web))
+		u := New(Config{
+			Kernel: f, Maps: f, Unreachable: f.unreachable.get, Containers: f.containers.load, Tasks: tasks.load,
+		})
+		go u.Run(t.Context())
+		synctest.Wait()
+
+		port := func(number uint16) []cluster.Port { return []cluster.Port{{Protocol: "tcp", Number: number}} }
+		tasks.set([]LocalTask{
+			{Path: "/web", Backend: "new", HostPorts: port(31000)},
+			{Path: "/web", Backend: web.Backends[0].Task, HostPorts: port(31001)},
+			{Path: "/report", Backend: "job", Job: true, HostPorts: port(31002)},
+		})
+		if err := u.Protect(tasks.load()[0]); err != nil {
+			t.Fatal(err)
+		}
+		if _, spec := f.after(0); !slices.Equal(spec.TaskPorts, port(31000)) {
+			t.Errorf("got the ports %v, want only that of the unlisted instance", spec.TaskPorts)
+		}
+		tasks.set(nil)
+		if _, spec := f.after(5 * time.Second); len(spec.TaskPorts) > 0 {
+			t.Errorf("the ports %v stay open after the task has exited", spec.TaskPorts)
 		}
 	})
 }

@@ -51,7 +51,7 @@ type Updater struct {
 	applied   *netmap.Map       // the map of the last attempt; guarded by applying
 	limited   limitedContainers // guarded by applying
 	history   *historyFile
-	protected chan struct{} // signals that Protect has added rules
+	protected chan struct{} // signals that a starting task needs rules
 
 	// These fields suppress duplicate log messages. Only the goroutine that calls Run accesses them.
 	loggedError    string
@@ -130,6 +130,11 @@ func (u *Updater) apply(starting ...LocalTask) (provisional bool, _ error) {
 	c.history, c.limited = u.history.observe(m, c.Tasks), u.limited
 	spec := Convert(m, c)
 	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return IsPending(m, t) })
+	if u.Status().PortsOnly {
+		unlisted := unlistedPorts(m, c.Tasks)
+		spec.TaskPorts = append(spec.TaskPorts, unlisted...)
+		pending = pending || len(unlisted) > 0
+	}
 	if spec.IPv6 = u.cfg.IPv6; u.cfg.Forwards != nil {
 		spec.Forwards = u.cfg.Forwards(m)
 	}

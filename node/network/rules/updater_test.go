@@ -53,6 +53,7 @@ type fakeNode struct {
 	containers  signal[map[string]string]
 	failure     signal[error]
 	applied     signal[[]cluster.Spec]
+	status      cluster.Status
 	log         bytes.Buffer // safe to read only after the Updater has stopped
 	stop        func()
 }
@@ -61,7 +62,7 @@ func (f *fakeNode) Map() (*netmap.Map, <-chan struct{}) { return f.maps.get() }
 func (f *fakeNode) Requirements() (cluster.AddressRequirements, <-chan struct{}) {
 	return f.needs.get()
 }
-func (f *fakeNode) Status() cluster.Status { return cluster.Status{} }
+func (f *fakeNode) Status() cluster.Status { return f.status }
 
 func (f *fakeNode) Apply(s cluster.Spec) error {
 	f.applied.set(append(f.applied.load(), s))
