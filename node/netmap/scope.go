@@ -72,7 +72,7 @@ const (
 // NameKey requests whatever has a name in ServiceDomain or VIPDomain.
 func NameKey(name string) Key { return Key(KindName + "/" + FoldName(name)) }
 
-// MesosKey requests the services that have a name among their MesosNames.
+// MesosKey requests the services that have a name among their MesosNames, or an instance such as 0.web.
 func MesosKey(name string) Key { return Key(KindMesos + "/" + name) }
 
 // HostKey requests the node with a host name.

@@ -39,6 +39,8 @@ func (s *selector) addKey(k netmap.Key) {
 	switch kind, value := k.Split(); kind {
 	case netmap.KindName:
 		s.addDerivedName(value)
+	case netmap.KindMesos:
+		s.addMesosInstance(value)
 	case netmap.KindHost:
 		s.addHost(value)
 	case netmap.KindTasks:
@@ -69,10 +71,27 @@ func (s *selector) addDerivedName(name string) {
 		s.addHost(first)
 	}
 	if index, err := strconv.Atoi(first); err == nil {
-		for _, t := range s.read(topicKey{kind: allTasks, of: parent}).tasks.Items() {
-			if t.Index != nil && *t.Index == index {
-				s.addTasks(t)
-			}
+		s.addInstance(parent, index)
+	}
+}
+
+// addMesosInstance adds the instance that has a name such as 0.web, so that its .mesos name resolves without a leader.
+func (s *selector) addMesosInstance(name string) {
+	first, parent, _ := strings.Cut(name, ".")
+	index, err := strconv.Atoi(first)
+	if err != nil {
+		return
+	}
+	for _, w := range s.read(keyTopic(netmap.MesosKey(parent))).workloads.Items() {
+		s.addService(w)
+		s.addInstance(w.name, index)
+	}
+}
+
+func (s *selector) addInstance(service string, index int) {
+	for _, t := range s.read(topicKey{kind: allTasks, of: service}).tasks.Items() {
+		if t.Index != nil && *t.Index == index {
+			s.addTasks(t)
 		}
 	}
 }

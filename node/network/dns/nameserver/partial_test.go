@@ -74,6 +74,18 @@ func TestPartialMapAnswersAsTheWholeMap(t *testing.T) {
 	}
 }
 
+// A voter that has never been queried for a task has no records when the leader is lost, but it has the whole map.
+func TestPartialMapResolvesInstancesWithoutALeader(t *testing.T) {
+	m := largerMap()
+	m.Nodes["n177"].Machine = ip("10.0.0.177")
+	h, records := partialHandler(t, m), &fakeRecords{}
+	records.leaderless.Store(true)
+	h.sources.mesos.live = records
+	expectAnswers(t, h, localTask, map[string]string{
+		"A 0.web-shop.marathon.mesos": "10.213.2.1", "A 77.large.marathon.mesos": "10.213.177.5",
+	})
+}
+
 func TestOfflinePartialMapDeniesOnlyWhatItKnowsToBeAbsent(t *testing.T) {
 	m := largerMap()
 	db := m.Services["db.shop.muster"]
