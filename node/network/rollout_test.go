@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
 	"muster/offers/mesos"
+	"muster/offers/registry"
 	"muster/offers/view"
 )
 
@@ -140,6 +142,52 @@ func TestChangesThatCanWaitCauseNoSelectionBeforeTheirUpdateIsDue(t *testing.T) 
 		c.killTask("1", "/web:80")
 		synctest.Sleep(100 * time.Millisecond)
 		c.wantBackends(client, 1+deferrableBurst)
+	})
+}
+
+func TestServiceThatEveryNodeNeedsDoesNotWait(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		client := c.joinLargeCluster()
+		c.launch("1", "/web:80")
+		client.Request(netmap.NameKey(vipName))
+		c.settle()
+		for i := range deferrableBurst {
+			c.addTask(fmt.Sprint(2+i), "/web:80")
+			synctest.Sleep(100 * time.Millisecond)
+		}
+
+		c.addTask("9", "11.0.0.1:80") // a packet to this address would cause no request
+		synctest.Sleep(100 * time.Millisecond)
+		if mapOf(client).Services["11.0.0.1"] == nil {
+			c.Error("the client lacks the literal virtual IP")
+		}
+	})
+}
+
+func TestDelayedFollowerSeesTheRemovalOfANodeWhoseTaskHasStopped(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		client := c.joinLargeCluster()
+		c.joinPartial("extra") // so that the cluster stays large
+		for i := range wholeMapNodes - 1 {
+			c.addTask(fmt.Sprint(i), "/web:80")
+		}
+		c.settle()
+		unused := maps.Clone(mapOf(client).Nodes)
+		for _, b := range mapOf(client).Services[vipName].Backends {
+			delete(unused, b.Node)
+		}
+		removed := slices.Min(slices.Collect(maps.Keys(unused)))
+		c.leader.startDeferring(c.leader.followers["0"])
+
+		c.killTask(string(removed), "/web:80")
+		synctest.Sleep(100 * time.Millisecond)
+		c.commit(&registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{
+			PeerId: new(string(removed)),
+		}}})
+		synctest.Sleep(100 * time.Millisecond)
+		if mapOf(client).Nodes[removed] != nil {
+			c.Errorf("the client still admits the removed node %s", removed)
+		}
 	})
 }
 

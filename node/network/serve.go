@@ -120,7 +120,7 @@ func (l *Leader) publish(next *Snapshot, requests []*pendingRequest) (affected i
 		r.from.answered, r.from.problem = true, r.problem
 		notify(r.from.requested)
 	}
-	l.subscribers.visitAffected(l.latest, next, func(f *follower, canWait bool) {
+	recordChange := func(f *follower, canWait bool) {
 		change := maybeUrgent
 		if canWait && !next.changed.HasNode(f.id) {
 			change = deferrable
@@ -133,7 +133,17 @@ func (l *Leader) publish(next *Snapshot, requests []*pendingRequest) (affected i
 		}
 		notify(f.wake)
 		affected++
-	})
+	}
+	l.subscribers.visitAffected(l.latest, next, recordChange)
+
+	// A follower that waits for the removal of a task still holds the task's node, but none of its topics lists it.
+	if next != l.latest && next.removesNode {
+		for _, f := range l.followers {
+			if f.changes == deferrable {
+				recordChange(f, false)
+			}
+		}
+	}
 	l.latest = next
 	return affected
 }

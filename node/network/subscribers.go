@@ -19,6 +19,8 @@ type Snapshot struct {
 	// The changes since the previous version.
 	changed subset.ChangedTopics
 	canWait bool // none is urgent for the nodes that it is not about
+
+	removesNode bool
 }
 
 func newSnapshot(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Snapshot {
@@ -40,6 +42,9 @@ func (s *Snapshot) apply(d replica.Delta, nodes int, voters []netmap.NodeID) (*S
 	}
 	next := &Snapshot{table: s.table.WithChanges(u.Entries), nodes: nodes, voters: voters, index: s.index}
 	next.changed, next.canWait = s.index.Apply(d, next.table, voters), s.table.CanWait(u, "")
+	for _, n := range d.Nodes {
+		next.removesNode = next.removesNode || n == nil
+	}
 	return next, nil
 }
 
