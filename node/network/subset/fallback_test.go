@@ -47,6 +47,17 @@ func TestUnrequestedServiceHasFewBackendsButAllNodesOfItsCell(t *testing.T) {
 	}
 }
 
+func TestServiceWithAccessRulesComesWithItsWholeCell(t *testing.T) {
+	m, s := withGlobalService()
+	s.Allowed = true
+	x, self := indexOf(t, m), nodeID(100)
+	held := decode(t, self, mustSelect(t, x, self).Entries()).Services[s.Name].Backends
+	want := decode(t, self, mustSelect(t, x, self, netmap.NameKey(s.Name)).Entries()).Services[s.Name].Backends
+	if len(held) != len(want) {
+		t.Errorf("the node holds %d backends, want the %d that a request returns", len(held), len(want))
+	}
+}
+
 func TestFallbackSurvivesTheLossOfTheLocalSiteAndAnyOther(t *testing.T) {
 	m, _ := withGlobalService()
 	x := indexOf(t, m)
@@ -200,6 +211,23 @@ func TestOwnTaskConcernsANodeOnlyIfItNeedsFurtherEntries(t *testing.T) {
 		if got := changed.HasNode(nodeID(self)); got != test.want {
 			t.Errorf("case %d: the task concerns its node: %v, want %v", i, got, test.want)
 		}
+	}
+}
+
+func TestOwnTaskOfALargeGroupAlwaysConcernsItsNode(t *testing.T) {
+	const self, neighbor = 150, 151
+	build := func(nodes ...int) *netmap.Map {
+		m := newMap(200, 1)
+		addService(m, "/shop/first", rand.Perm(200)...)
+		addService(m, "/shop/second", append(rand.Perm(100), nodes...)...)
+		for i := range maxDomainNames {
+			addService(m, fmt.Sprint("/shop/s", i))
+		}
+		return m
+	}
+	m, next := build(neighbor), build(neighbor, self)
+	if !indexOf(t, m).Apply(replica.Compare(m, next), tableOf(t, next), voters).HasNode(nodeID(self)) {
+		t.Error("the node may wait for the entry of its task's service")
 	}
 }
 

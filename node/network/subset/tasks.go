@@ -103,8 +103,9 @@ func (x *Index) listTask(t *task) {
 	listIn(topicKey{kind: nodeTasks, of: string(t.Node)})
 	site := t.host.Site
 	t.need = t.digest
-	if x.siteCells[site] == 0 && t.needsOnlyNames() {
-		t.need = hash(parentDomain(w.name))
+	// The node of a large domain may lack the service's entry, and then closes the task if its group is isolated.
+	if domain := parentDomain(w.name); x.siteCells[site] == 0 && t.needsOnlyNames() && !x.isLargeDomain(domain) {
+		t.need = hash(domain)
 	}
 	x.countLocalNeed(t, 1)
 
