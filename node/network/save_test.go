@@ -159,6 +159,30 @@ func TestWritingAMapFromEntriesAllocatesNothingPerEntry(t *testing.T) {
 	}
 }
 
+func TestMapFileHasTheKeysThatAVoterHasAnswered(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		key := netmap.NameKey("missing.muster")
+		a, _ := c.joinPartial("a", func(cfg *FollowerConfig) {
+			cfg.Lookup = func(_ context.Context, keys []netmap.Key) (replica.Entries, error) {
+				return replica.Part{replica.ScopeEntry(&netmap.Scope{Keys: keys})}.Entries(), nil
+			}
+		})
+		c.resign()
+		c.settle()
+		if err := c.fetch(a, key); err != nil {
+			c.Fatal(err)
+		}
+
+		dir, m := c.TempDir(), mapOf(a)
+		if err := save(dir, m, a.Local.entriesOf(m)); err != nil {
+			c.Fatal(err)
+		}
+		if saved, err := netmap.Load(dir); err != nil || !saved.Covers(key) {
+			c.Errorf("the file lacks the key %s (error: %v)", key, err)
+		}
+	})
+}
+
 func TestFollowerProvidesTheEntriesOfAnUncorrectedMapOnly(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		a := c.join("a")

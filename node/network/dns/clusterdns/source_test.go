@@ -32,6 +32,19 @@ func TestMachinesAreListedOnlyAfterAChange(t *testing.T) {
 	}
 }
 
+func TestMachinesAreCheckedAgainstNewRanges(t *testing.T) {
+	var cache machineCache
+	nodes := func() []directory.Node {
+		return []directory.Node{{Alive: true, Confined: true, Addresses: []string{"/ip4/10.213.0.2/tcp/5055"}}}
+	}
+	before := cache.get(machineInputs{}, nodes).alive[0].Address
+	ranges := netmap.Ranges{Tasks: []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}}
+	after := cache.get(machineInputs{ranges: ranges}, nodes).alive[0].Address
+	if !before.IsValid() || after.IsValid() {
+		t.Errorf("the node has the address %v, and %v once that is a task's; want none then", before, after)
+	}
+}
+
 func TestConfinedNodeGetsOnlyAnAcceptedHostName(t *testing.T) {
 	list := newMachineList(machineInputs{}, []directory.Node{{
 		Peer: "p", Name: "worker", Alive: true, Confined: true, Addresses: []string{"/ip4/192.168.1.2/tcp/5055"},
