@@ -240,9 +240,11 @@ func (s *Scheduler) pacingDeadline() time.Time {
 	return time.Time{}
 }
 
-// recordPacing stops the timeouts of the services that wait for their turn.
+// recordPacing stops the timeouts of the services that wait for their turn. They keep running in a full cluster,
+// in which no launch has been pending since the last Tick.
 func (s *Scheduler) recordPacing(now time.Time) {
-	if !s.isPacing() || s.driver.PendingLaunches() == 0 {
+	isLaunching := s.wasLaunching || s.driver.PendingLaunches() > 0
+	if !s.isPacing() || !isLaunching {
 		return
 	}
 	for _, sv := range s.starting {

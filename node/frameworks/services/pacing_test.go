@@ -20,7 +20,8 @@ type rolloutWorld struct {
 	revived     map[string]bool // by host
 	outstanding int             // offers that have been neither accepted nor declined
 	unconfirmed []*mesos.TaskInfo
-	portion     int // the most offers that the leader sends at once
+	lost        []string // the hosts that are never offered
+	portion     int      // the most offers that the leader sends at once
 }
 
 func newRolloutWorld(t *testing.T, portion int) *rolloutWorld {
@@ -43,19 +44,27 @@ func (w *rolloutWorld) deploy(global, replicated, instances int) {
 // pass lets time pass, in which the leader sends the requested offers.
 func (w *rolloutWorld) pass(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(min(d/10, 100*time.Millisecond)) {
-		if hosts := slices.Sorted(maps.Keys(w.revived)); len(hosts) > 0 {
-			hosts = hosts[:min(len(hosts), w.portion)]
-			offers := w.offered([]string{"offer", strings.Join(hosts, ","), roomyOffer})
-			w.s.Handle(w.now, &scheduler.Event{
-				Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers},
-			})
-			w.outstanding += len(offers)
-			for _, host := range hosts {
-				delete(w.revived, host)
-			}
-		}
+		w.offerRevived()
 		w.s.Tick(w.now)
 		w.takeCalls()
+	}
+}
+
+// offerRevived sends the next portion of the requested offers.
+func (w *rolloutWorld) offerRevived() {
+	for _, host := range w.lost {
+		delete(w.revived, host)
+	}
+	if hosts := slices.Sorted(maps.Keys(w.revived)); len(hosts) > 0 {
+		hosts = hosts[:min(len(hosts), w.portion)]
+		offers := w.offered([]string{"offer", strings.Join(hosts, ","), roomyOffer})
+		w.s.Handle(w.now, &scheduler.Event{
+			Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers},
+		})
+		w.outstanding += len(offers)
+		for _, host := range hosts {
+			delete(w.revived, host)
+		}
 	}
 }
 
@@ -171,5 +180,77 @@ func TestCrashedInstanceRestartsDuringLargeRollout(t *testing.T) {
 	w.pass(2 * time.Second)
 	if got := w.unconfirmed[maxPendingLaunches:]; len(got) != 1 || got[0].GetName() != "other" {
 		t.Errorf("%d tasks were launched after the crash, want only its replacement", len(got))
+	}
+}
+
+// idle runs the Ticks that the scheduler itself schedules for the given time. No offer arrives.
+func (w *rolloutWorld) idle(d time.Duration) {
+	end := w.now.Add(d)
+	for {
+		w.s.Tick(w.now)
+		w.takeCalls()
+		next := w.s.Deadline()
+		if next.IsZero() || next.After(end) {
+			return
+		}
+		if next.After(w.now) {
+			w.now = next
+		}
+	}
+}
+
+func TestRolloutContinuesIfRequestedOffersNeverArrive(t *testing.T) {
+	w := newRolloutWorld(t, rolloutNodes)
+	w.deploy(50, 0, 0)
+	w.confirm(maxPendingLaunches)
+	w.idle(requestTimeout)
+	if want := rolloutNodes - maxPendingLaunches/50; len(w.revived) != want {
+		t.Errorf("%d nodes were requested, want all %d that wait", len(w.revived), want)
+	}
+}
+
+func TestStalledLeaderDoesNotCountWaitingNodesAsFull(t *testing.T) {
+	w := newRolloutWorld(t, rolloutNodes)
+	w.deploy(25, 0, 0)
+	deployments := len(w.s.deployments)
+
+	w.now = w.now.Add(2 * fullNodeWait) // a slow commit, during which all launches are confirmed
+	w.confirm(maxPendingLaunches)
+	w.idle(time.Second)
+	if len(w.s.deployments) != deployments {
+		t.Errorf("a deployment has finished with %d of %d instances", len(w.s.tasks), 25*rolloutNodes)
+	}
+}
+
+func TestHigherLimitRequestsTheOffersThatARolloutHasDeclined(t *testing.T) {
+	w := newRolloutWorld(t, rolloutNodes)
+	w.lost = numberedHosts(30)
+	w.deploy(0, 1, rolloutNodes)
+	w.deploy(23, 0, 0)
+	w.pass(maxTransitWait + time.Second) // the offers for the second round are declined unseen
+
+	w.confirm(len(w.unconfirmed))
+	w.pass(3 * time.Second)
+	if got := len(w.s.services["/r0"].Instances); got != rolloutNodes {
+		t.Errorf("%d instances have started, want %d", got, rolloutNodes)
+	}
+}
+
+func TestOffersAreNotHeldThroughSlowTicks(t *testing.T) {
+	w := newRolloutWorld(t, rolloutNodes)
+	w.lost = numberedHosts(rolloutNodes)
+	w.deploy(25, 0, 0)
+	w.lost = nil
+	for _, host := range numberedHosts(rolloutNodes) {
+		w.revived[host] = true
+	}
+	w.offerRevived()
+	w.s.Tick(w.now)
+	w.takeCalls()
+
+	w.s.Tick(w.now.Add(maxOfferHold))
+	w.takeCalls()
+	if w.outstanding > 0 || len(w.unconfirmed) == 0 {
+		t.Errorf("%d offers are held after %d launches", w.outstanding, len(w.unconfirmed))
 	}
 }

@@ -26,6 +26,8 @@ type Scheduler struct {
 	deferred deferredOffers
 	needs    placement.Needs
 	recount  recount
+	// wasLaunching tells that launches were pending at the end of the last Tick.
+	wasLaunching bool
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
 	secretsRolled bool
 
@@ -130,6 +132,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	s.settle(now)
 	s.placeOffers(now)
 	s.requestDeferred(now)
+	s.wasLaunching = s.driver.PendingLaunches() > 0
 	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
 	s.driver.Tick(now, s.demand.Roles())
 	s.needs.Update(now, s.driver, s.policy, len(s.starting) > 0, s.waitingTasks)
