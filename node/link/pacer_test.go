@@ -109,3 +109,22 @@ func TestOnlyABusyAgentOfALargeClusterBatchesItsWrites(t *testing.T) {
 		})
 	}
 }
+
+func TestLinkWritesAfterItsWriteDeadlineHasPassed(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		w.peers["a"] = &port{term: 1}
+		w.compass.point("a", 1)
+		w.wantLink(1)
+
+		pauses := []time.Duration{deadlineRenewal, writeTimeout - deadlineRenewal, 2 * writeTimeout, 0}
+		for _, pause := range pauses {
+			if err := w.uplink.Send(upward("x")); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Sleep(pause)
+		}
+		if got := len(w.peers["a"].got); got != len(pauses) {
+			t.Errorf("%d messages arrived, want %d", got, len(pauses))
+		}
+	})
+}

@@ -76,6 +76,13 @@ func TestRepeatedGrantDecodesAndDecryptsNothing(t *testing.T) {
 	if grant().ID == first.ID {
 		t.Error("the previous version was granted after a change")
 	}
+
+	c.check(s.Remove(t.Context(), catalog.Secret, "/pw"))
+	_, want := s.record(catalog.Secret, "/pw")
+	err := s.grant(new(secret.Grant), Launch{Peer: "w"}, "*", catalog.Reference{Kind: catalog.Secret, Name: "/pw"})
+	if err == nil || err.Error() != want.Error() {
+		t.Errorf("the grant of a deleted secret returned %v, want %v", err, want)
+	}
 }
 
 func TestUsageFollowsChanges(t *testing.T) {

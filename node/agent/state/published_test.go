@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"reflect"
+	"sync"
 	"testing"
 	"time"
 
@@ -60,6 +61,27 @@ func TestSnapshotIsSharedUntilTheNextChange(t *testing.T) {
 		}
 		if n := testing.AllocsPerRun(10, func() { p.Read() }); n > 1 {
 			t.Errorf("reading an unchanged state takes %v allocations, want 1", n)
+		}
+	}
+}
+
+func TestConcurrentReaderCannotRestoreAnOutdatedSnapshot(t *testing.T) {
+	p := NewPublished(3, nil)
+	for i := range 200 { // sorting them gives the writer time
+		p.PutTask(checkpoint.Key{Task: fmt.Sprint(i)}, &Task{Order: uint64(i)})
+	}
+
+	var reader sync.WaitGroup
+	for i := range 500 {
+		p.SetLink(Link{}, nil)
+		reader.Go(func() { p.Read() })
+		for range i { // varies the moment of the change
+			p.TokenOwner("")
+		}
+		p.SetLink(Link{Connected: true}, nil)
+		reader.Wait()
+		if !p.Read().Connected {
+			t.Fatal("the snapshot lacks the last change")
 		}
 	}
 }

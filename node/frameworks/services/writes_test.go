@@ -6,9 +6,12 @@ import (
 )
 
 func TestStartIsStoredWithTheFirstHealthResult(t *testing.T) {
+	const groupVolumeField = `"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"."}]},`
 	for fields, storesStart := range map[string]bool{
 		checkField: false, "": true, volumeField + checkField: true,
 		checkField + `"restartPolicy":"never","unreachableStrategy":"disabled",`: true,
+		checkField + imageField + inProject + ",":                                true, // it keeps its writable layer
+		checkField + groupVolumeField:                                            true,
 	} {
 		w := newWorld(t)
 		w.perform(`run :: {"id":"/web",` + fields + `"cmd":"x"}`)
