@@ -417,6 +417,8 @@ func (w *world) status(words []string, message string) {
 		reported, words = s.Labels, words[:len(words)-1]
 	case "unlaunched":
 		reason, words = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum(), words[:len(words)-1]
+	case "rebooted":
+		reason, words = mesos.TaskStatus_REASON_AGENT_RESTARTED.Enum(), words[:len(words)-1]
 	case "evicted":
 		reason, words = mesos.TaskStatus_REASON_CONTAINER_PREEMPTED.Enum(), words[:len(words)-1]
 	}

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,22 @@ func TestInstanceWithFilesWaitsForAReboot(t *testing.T) {
 		w.steps("wait 31s", "offer b"+offer)
 		if early == 1 != waits || len(w.s.tasks) != 2 {
 			t.Errorf("%s: got %d instances before the deadline, and %d after it", mode, early, len(w.s.tasks))
+		}
+	}
+}
+
+func TestPowerCutDoesNotDelayRestarts(t *testing.T) {
+	const offer = "offer a cpus:64;mem:65536;ports:[31000-32000]"
+	tasks := "is"
+	for n := range 40 {
+		tasks += fmt.Sprint(" web#", n+1)
+	}
+	for end, want := range map[string]int{"FAILED rebooted": 40, "FAILED": 0} {
+		w := moveWorld{newWorld(t)}
+		w.steps(`run :: {"id":"/web","cmd":"x","instances":40}`, offer, tasks+" RUNNING", "wait 1m")
+		w.steps(tasks+" "+end, "wait 2s", offer)
+		if got := len(w.ids) - 40; got != want {
+			t.Errorf("%s: %d instances have restarted after 2s, want %d", end, got, want)
 		}
 	}
 }

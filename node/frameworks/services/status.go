@@ -281,7 +281,9 @@ func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 			u.recordWaveFailure(i, status.GetMessage())
 		}
 		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement
-		failed = !unhealthy && !declaredGone && (u.upToDate(i) || alone)
+		// A power cut would otherwise multiply the delay once for each instance.
+		rebooted := status.GetReason() == mesos.TaskStatus_REASON_AGENT_RESTARTED
+		failed = !unhealthy && !declaredGone && !rebooted && (u.upToDate(i) || alone)
 		if failed {
 			backoff.Increase(u.now, u.definitionOf(i))
 		}
