@@ -2,12 +2,10 @@ package p2p
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"muster/p2p/directory"
@@ -19,63 +17,46 @@ import (
 // queries only after it has had no leader for a while. In a large cluster, only the voters respond.
 
 const (
-	mdnsCheckInterval = 5 * time.Second        // how often to decide whether to query and to respond
-	browseAfter       = time.Second            // how long a node waits without a leader before it queries
-	browseAfterEach   = 500 * time.Millisecond // average delay between queries from different workers
+	addressCheckInterval = 5 * time.Second        // how often to check whether this node's addresses have changed
+	browseAfter          = time.Second            // how long a node waits without a leader before it queries
+	browseAfterEach      = 500 * time.Millisecond // average delay between queries from different workers
 )
 
 // watchAddresses announces a new record when this node's addresses change, and runs multicast DNS.
 func (m *Mesh) watchAddresses(ctx context.Context) error {
-	updates, err := m.host.Libp2p().EventBus().Subscribe(new(event.EvtLocalAddressesUpdated))
-	if err != nil {
-		return fmt.Errorf("watch this node's addresses: %w", err)
-	}
-	defer updates.Close()
-	recheck := time.Tick(time.Minute) // libp2p does not report a change that is undone between two of its polls
-
 	advertiser, browser := toggle{start: m.advertise}, toggle{start: func() func() { return m.browse(ctx) }}
 	defer advertiser.set(false)
 	defer browser.set(false)
 	addrs, ledAt := host.Dialable(m.host.Libp2p().Addrs()), time.Now()
 	for leaderless := true; ; {
-		var coreChanged <-chan struct{}
-		var due <-chan time.Time
-		if !m.cfg.NoMDNS {
-			coreChanged = m.directory.CoreChanged()
-			now := time.Now()
-			if !leaderless {
-				ledAt = now
-			}
-			leaderless = !m.leads() && !m.followsLeader()
-			wait, untilBrowse := mdnsCheckInterval, ledAt.Add(browseAfter+m.spread(browseAfterEach)).Sub(now)
-			if leaderless && untilBrowse > 0 {
-				wait = min(wait, untilBrowse)
-			}
-			due = time.After(wait)
-
-			browser.set(leaderless && untilBrowse <= 0)
-			// A node that has just joined does not know the cluster size until the leader has sent its first update.
-			fed, _ := m.directory.FeedState(now)
-			small := m.directory.Size() <= directory.SmallCluster && (fed || m.probing(now) || browser.on() || advertiser.on())
-			advertiser.set(small || m.directory.IsVoter(m.id.Peer))
-		}
-
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-coreChanged:
-			continue
-		case <-due:
-			continue
-		case <-updates.Out():
-		case <-recheck:
-		}
+		changed, now := m.directory.CoreChanged(), time.Now()
 		if current := host.Dialable(m.host.Libp2p().Addrs()); !slices.Equal(addrs, current) {
 			m.log.Info("node addresses changed", "before", addrs, "now", current)
 			addrs = current
 			advertiser.set(false)
 			browser.set(false)
 			m.republishRecord()
+		}
+		if !leaderless {
+			ledAt = now
+		}
+		leaderless = !m.leads() && !m.followsLeader()
+		wait, untilBrowse := addressCheckInterval, ledAt.Add(browseAfter+m.spread(browseAfterEach)).Sub(now)
+		if leaderless && untilBrowse > 0 {
+			wait = min(wait, untilBrowse)
+		}
+		if !m.cfg.NoMDNS {
+			browser.set(leaderless && untilBrowse <= 0)
+			// A node that has just joined does not know the cluster size until the leader has sent its first update.
+			fed, _ := m.directory.FeedState(now)
+			small := m.directory.Size() <= directory.SmallCluster && (fed || m.probing(now) || browser.on() || advertiser.on())
+			advertiser.set(small || m.directory.IsVoter(m.id.Peer))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-time.After(wait):
 		}
 	}
 }
