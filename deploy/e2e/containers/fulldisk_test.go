@@ -56,7 +56,11 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
 		t.Errorf("muster doctor should report one failed check: %s, %v", out, err)
 	}
-	d.AwaitText("Node node1 is unhealthy", "status")
+	e2e.Await(t, "status to report the node as unhealthy", func() bool {
+		keepFull(d, dir)
+		status, err := e2e.TryCLI("status", "--api", d.API())
+		return err == nil && strings.Contains(string(status), "Node node1 is unhealthy")
+	})
 
 	d.Kill()
 	d.Touch(f.ID(), "later", "go")
