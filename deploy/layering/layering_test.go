@@ -213,7 +213,7 @@ var mayImport = map[string][]string{
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/lib/durable", "offers/registry"},
 	"node/network/ingress/login":         {"node/netmap", "node/users", "isolate/lib/durable", "offers/acl"},
 	"node/network/ingress/loginapi":      {"node/network/ingress/login", "node/frameworks/services", "node/users", "offers/acl", "offers/registry"},
-	"node/network/ingress/proxy":         {"node/secrets/routesecret", "node/network/ingress/traffic", "node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
+	"node/network/ingress/proxy":         {"node/lib/singleconn", "node/secrets/routesecret", "node/network/ingress/traffic", "node/network/ingress/accesslog", "node/api/logsource", "node/network/ingress/login", "node/users", "offers/acl", "node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/lib/durable"},
 
 	"node/volumes":                   {"offers/extension/claimvolume", "node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation", "offers/acl"}, // the last import is only for tests
 	"node/volumes/tree":              {"isolate/lib/nesting"},
@@ -244,7 +244,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/tenancy":    {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/extension/allowlist", "offers/tenant"},
 
 	"node/frameworks/kubernetes/pki":          {"node/frameworks/kubernetes/protocol"},
-	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
+	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki", "node/lib/singleconn"},
 	"node/frameworks/kubernetes/revocation":   {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/metricsapi", "node/frameworks/kubernetes/revocation", "offers/extension/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/definition", "node/netmap"},
 	"node/frameworks/kubernetes/backup":       {"node/frameworks/kubernetes/spec", "node/volumes/archive"},
@@ -270,6 +270,7 @@ var mayImport = map[string][]string{
 	"node/recordio":        {},
 	"node/fleet/trial":     {"isolate/lib/durable", "isolate/isolatetest"},
 	"node/lib/hugepages":   {},
+	"node/lib/singleconn":  {},
 
 	"node/frameworks/apierror":           {"node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/services"},
 	"node/frameworks/builtin":            {"node/users", "node/apitypes", "node/replacement", "offers/extension/tasklabel", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},

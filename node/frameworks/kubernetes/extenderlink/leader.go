@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"muster/node/lib/singleconn"
 )
 
 // Port is the port on which a Proxy accepts the leader's connection.
@@ -37,23 +39,6 @@ func Serve(ctx context.Context, conn net.Conn, extender http.Handler) {
 			}
 		},
 	}
-	_ = server.Serve(&singleListener{conn: opaqueConn{conn}}) // always net.ErrClosed, from the second Accept
+	_ = server.Serve(&singleconn.Listener{Conn: opaqueConn{conn}}) // always net.ErrClosed, from the second Accept
 	<-closed
 }
-
-// singleListener is a net.Listener that accepts one existing connection.
-type singleListener struct {
-	conn     net.Conn
-	accepted bool
-}
-
-func (l *singleListener) Accept() (net.Conn, error) {
-	if l.accepted {
-		return nil, net.ErrClosed
-	}
-	l.accepted = true
-	return l.conn, nil
-}
-
-func (l *singleListener) Close() error   { return nil }
-func (l *singleListener) Addr() net.Addr { return l.conn.LocalAddr() }

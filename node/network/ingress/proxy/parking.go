@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/node/lib/singleconn"
 )
 
 const (
@@ -84,9 +86,9 @@ func (l *parkingLot) resume(c net.Conn, first []byte, err error) {
 		c.Close()
 		return
 	}
-	listener := &singleListener{conn: l.wrap(c, first)}
+	listener := &singleconn.Listener{Conn: l.wrap(c, first)}
 	_ = l.server.Serve(listener) // always fails, at the latest on the second Accept
-	if !listener.accepted {
+	if !listener.Accepted {
 		c.Close() // the server has shut down
 	}
 }
@@ -125,23 +127,6 @@ func (l parkingListener) Accept() (net.Conn, error) {
 	}
 	return l.lot.wrap(c, nil), nil
 }
-
-// singleListener accepts one existing connection.
-type singleListener struct {
-	conn     net.Conn
-	accepted bool
-}
-
-func (l *singleListener) Accept() (net.Conn, error) {
-	if l.accepted {
-		return nil, net.ErrClosed
-	}
-	l.accepted = true
-	return l.conn, nil
-}
-
-func (l *singleListener) Close() error   { return nil }
-func (l *singleListener) Addr() net.Addr { return l.conn.LocalAddr() }
 
 // parkableConn is the server's handle of a client connection, until the connection is closed or parked.
 //

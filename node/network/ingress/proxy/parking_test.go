@@ -17,6 +17,7 @@ import (
 	"github.com/pires/go-proxyproto"
 	"github.com/pires/go-proxyproto/tlvparse"
 
+	"muster/node/lib/singleconn"
 	"muster/node/netmap"
 )
 
@@ -47,7 +48,7 @@ func (l *parkingLot) size() int {
 
 func connectPipe(p *Proxy, port uint16) net.Conn {
 	client, server := net.Pipe()
-	p.serve(context.Background(), &singleListener{conn: server}, port)
+	p.serve(context.Background(), &singleconn.Listener{Conn: server}, port)
 	return client
 }
 
