@@ -31,7 +31,7 @@ var (
 
 // The steps call the VM scripts directly, because make would hide their exit status.
 
-// releaseSteps must take less than 110 minutes on two cores. The pages are its only test of Kafka, Hadoop and Spark 4.
+// releaseSteps tests every supported system briefly. The pages are its only test of Kafka, Hadoop and Spark 4.
 func releaseSteps(sources fs.FS) ([]step, error) {
 	const (
 		limit     = 12 * time.Minute
